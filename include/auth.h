@@ -129,7 +129,7 @@ struct auth_change {
     char hash[AUTH_HASH_SIZE + 1];
     enum auth_access access;
     struct view key, range_end;
-    bool form_0_3;             /* all members understand FEATURE_LEVEL_0_3, so the change may write its rows */
+    bool form_0_3;             /* the change may write the rows of FEATURE_LEVEL_0_3; false only in old entries */
     bool form_0_4;             /* AUTH_USER_PASSWORD: a user without a password gets it too; needs FEATURE_LEVEL_0_4 */
     uint64_t unsigned_until_s; /* AUTH_SIGNER: as in struct auth; only the first signer sets it */
     uint64_t checked_revision; /* of the users and roles that allowed it; 0: authentication was off */

@@ -7,14 +7,16 @@
  * apply a log entry, read a message or open a file that a newer version has added. So every such addition has a feature
  * level:
  *
- *   1. Each node announces the newest level that it understands when it connects (struct peer_hello). Holdfast 0.1
- *      announces none, which counts as level 0.
+ *   1. Each node announces the newest level that it understands when it connects (struct peer_hello).
  *   2. A cluster starts at the level that all its first members understand. Once every member has announced a higher
  *      level, the leader writes it into the configuration (membership.h), an entry of the log. It does so after an hour
  *      (membership.finish_upgrade_after_s), or as soon as a request needs the level. A request that needs more than
  *      every member has announced is refused (ERR_NOT_AGREED).
  *   3. The level never falls. Once the entry is in a node's log, that node refuses connections to nodes that understand
  *      less, and older versions refuse its files. Until then every node can go back to the older version.
+ *   4. A node connects only to the previous release and later ones, so all its peers understand FEATURE_LEVEL_OLDEST.
+ *      Stored data may have a lower level. A leader raises that at once, and no code that proposes or sends anything
+ *      asks for it. Only what reads files or applies old entries does.
  *
  * How to add an operation, a message or a table: docs/changing.md, "Backward compatibility and feature levels".
  */
@@ -35,6 +37,9 @@ enum feature_level {
 };
 /* A node announces this level. */
 #define FEATURE_LEVEL_NEWEST FEATURE_LEVEL_0_6
+/* The previous release, which is the oldest one that may be a peer, and its level. */
+#define RELEASE_OLDEST       "0.5"
+#define FEATURE_LEVEL_OLDEST FEATURE_LEVEL_0_4
 
 #define RELEASE_TEXT_MAX 31 /* of a version such as "0.2.0", as a node announces it */
 

@@ -149,8 +149,7 @@ struct kv_incoming;
 /* Identifies the copy. Bytes of another copy cannot continue it. */
 struct kv_incoming_source {
     uint64_t member, index, term;
-    uint64_t bytes;   /* of the whole copy */
-    bool is_page_sum; /* its digest (stream_digest.h) */
+    uint64_t bytes; /* of the whole copy */
 };
 /*
  * Starts or continues to receive a table. Bytes of the same source from an earlier call are kept, also after a restart

@@ -307,8 +307,6 @@ MUST_USE enum err kv_reader_count_live(struct kv_reader *r, struct view start, s
                                        uint64_t *out);
 /* Counts all rows of `current`. SQLite counts them by pages, in a quarter of the time that kv_reader_count needs. */
 MUST_USE enum err kv_reader_count_all(struct kv_reader *r, uint64_t *out);
-/* Appends the key of the row of `current` that has `place` rows before it. ERR_NOT_FOUND. */
-MUST_USE enum err kv_reader_key_at(struct kv_reader *r, uint64_t place, struct buffer *out);
 /* The version of the map with which the keys of the group have changed last, in the open snapshot; 0: no partitions. */
 MUST_USE enum err kv_reader_map_version(struct kv_reader *r, uint64_t *out);
 /* Size on disk: allocated and in use. */

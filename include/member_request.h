@@ -19,7 +19,7 @@ enum member_action {
     MEMBER_REPLACE,   /* like REMOVE, by id or by name */
     MEMBER_POLICY,    /* the fields of `policy` that the set_ flags select */
     MEMBER_TRANSFER,  /* transfer the leadership to id; never forwarded */
-    /* id, or name: the member shall neither vote nor lead, or may do so again (undo); from FEATURE_LEVEL_0_2 on */
+    /* id, or name: the member shall neither vote nor lead, or may do so again (undo) */
     MEMBER_DRAIN,
 };
 
@@ -33,7 +33,7 @@ struct member_request {
     bool undo;  /* MEMBER_DRAIN: the member may vote and lead again */
     bool again; /* a repetition: it is no error if the change was made already */
     bool set_voters, set_heal_after_s, set_paused;
-    bool set_remove_after_s; /* from FEATURE_LEVEL_0_3 on */
+    bool set_remove_after_s;
     struct membership_policy policy;
 };
 

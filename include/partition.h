@@ -4,7 +4,7 @@
  *
  * A partition is a range of keys [from, to), and one Raft group serves it. The partitions of a map are in the order of
  * their keys, and every key is in exactly one of them. Group 0 always exists, and keeps the map, so it serves the keys
- * of at most one partition beside its other work. From FEATURE_LEVEL_0_3 on it may have no partition.
+ * of at most one partition beside its other work. It may also have no partition.
  *
  * The map is data in the log of group 0. Each change makes a new version of it. A node never takes a version that is
  * older than the one it has.
@@ -25,7 +25,7 @@
 #define PARTITION_NAME_MAX   MEMBER_NAME_MAX
 #define PARTITION_BOUND_MAX  1024 /* bytes of a bound; the keys themselves may be longer */
 #define PARTITION_NODES_MAX  16   /* the most entries in `nodes`, and in `founders` */
-#define PARTITION_MAP_FORMAT 2    /* the newest; a map is written in the oldest format that can hold it */
+#define PARTITION_MAP_FORMAT 3    /* the newest; a map is written in the oldest format that can hold it */
 
 enum partition_origin { PARTITION_BEGAN_SO, PARTITION_BEGAN_EMPTY, PARTITION_BEGAN_OTHERWISE };
 
@@ -35,8 +35,7 @@ struct partition {
     struct bytes to;                   /* the first key after it; empty: to the end of the keys */
     uint32_t group;                    /* never used again for another partition */
     uint32_t voters;                   /* how many members should vote in the group; 0: as many as in group 0 */
-    /* The cluster chooses `nodes`, as many as `voters` says (balance.h). For operators this is `replicas`. From
-     * FEATURE_LEVEL_0_3 on. */
+    /* The cluster chooses `nodes`, as many as `voters` says (balance.h). For operators this is `replicas`. */
     bool automatic;
     /* The names of the members that should serve the partition; none: any member. */
     size_t node_count;
@@ -47,6 +46,8 @@ struct partition {
      */
     size_t founder_count;
     uint64_t founders[PARTITION_NODES_MAX];
+    /* The feature level with which they begin it. 0: FEATURE_LEVEL_PARTITIONS, as holdfast 0.5 would. */
+    uint8_t first_level;
     /* The keys with which the group began. A founder may start late, and must begin with the same state as the
      * others. */
     enum partition_origin origin;
@@ -176,8 +177,6 @@ const char *partition_outage_text(const struct partition_map *m, uint32_t group,
  * quotes, so it fits in a field of a log line. */
 bool partition_map_difference(const struct partition_map *listed, const struct partition_map *used, char *out);
 
-/* The feature level that members need to use the map (feature.h). */
-unsigned partition_map_feature_level(const struct partition_map *m);
 /* The map must pass partition_map_check. */
 void partition_map_encode(const struct partition_map *m, struct buffer *out);
 /* *out is overwritten, not freed; untouched on failure. A decoded map passes partition_map_check. ERR_NEWER_FORMAT,

@@ -28,17 +28,17 @@ struct peer_hello {
     char peer[MEMBER_ADDRESS_MAX + 1];   /* host:port for other nodes */
     char client[MEMBER_ADDRESS_MAX + 1]; /* host:port for clients */
     unsigned feature_level;              /* the newest it understands (feature.h) */
-    char release[RELEASE_TEXT_MAX + 1];  /* its version, for display; "": 0.1, which does not send it */
+    char release[RELEASE_TEXT_MAX + 1];  /* its version, for display; "": 0.1 */
     char zone[MEMBER_NAME_MAX + 1];      /* as in struct member */
     int8_t preference;
-    bool unlisted; /* its configuration has no `members`, so `peer` changes with the address of its machine */
+    bool unlisted;   /* its configuration has no `members`, so `peer` changes with the address of its machine */
+    bool is_too_old; /* not sent: it runs a release before RELEASE_OLDEST, whose hello ends earlier */
     /* These fields tell a member from its clones (net/peer_callers.h). */
-    bool vouches;           /* it sends and understands VOUCH frames: holdfast 0.5 and later */
     bool rejected_as_clone; /* in a HELLO: the receiver has rejected this process as a clone before */
     bool to_seed;     /* in a HELLO: the sender does not know whom it has dialled, and may have a second connection */
     uint64_t call_id; /* in a HELLO: random, of this connection */
     /* The log index of its newest committed list of members, and its own peer address in that list ("": none). A node
-     * with an older list finds it there. 0: it has no list, or runs holdfast 0.5 or older. */
+     * with an older list finds it there. 0: it has no list, or runs holdfast 0.5. */
     uint64_t members_index;
     char stored_peer[MEMBER_ADDRESS_MAX + 1];
     /* The remaining fields serve the creation of a cluster from DNS (node/cluster/bootstrap.h). */

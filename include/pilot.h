@@ -51,7 +51,6 @@ struct pilot_member {
     bool caught_up;     /* voters: receive entries as they come; standbys: by rounds (Thesis §4.2.1) */
     bool unfit;         /* its log or table is damaged, or its disk hangs */
     bool draining;      /* the operator wants it neither to vote nor to lead */
-    bool is_old;        /* it runs a version that does not know of sick nodes */
     bool not_in_dns;    /* it is disconnected, and the discovery name omits it */
     bool is_nearest;    /* to a leader that has stepped aside (standings_nearest) */
     enum standing standing;
@@ -112,7 +111,7 @@ bool pilot_is_long_aside(const struct pilot_member *seen, uint64_t heal_after_us
 /* Whether a leader with the preference `own` should hand over to this voter because of their leader priorities. */
 bool pilot_prefers(const struct pilot_view *view, const struct member *voter, int own);
 /* Whether `voter` is a better successor than `best`, which may be NULL: by standing, then by leader priority, and then
- * by version. A leader of 0.3 would refuse all writes because of one full disk. */
+ * by distance. */
 bool pilot_is_better_successor(const struct pilot_view *view, const struct member *voter, const struct member *best);
 /* The voter to which the leader should hand over, because it is draining, has stepped aside or has a lower priority.
  * 0: it goes on leading. */

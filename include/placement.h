@@ -33,8 +33,8 @@ bool placement_is_host(const struct partition *p, const char *name);
 bool placement_is_leaving(const struct partition *p, const struct configuration *cluster, uint64_t id);
 /* How many members should vote in the partition's group. 0: no member of the cluster is a host. */
 size_t placement_voters(const struct partition *p, const struct configuration *cluster);
-/* Sets the founders of a new partition: the members that vote when its group begins. If no member is a host, the voters
- * of the cluster are the founders. An automatic partition without nodes also gets the founders as its nodes.
+/* Sets the first level and the founders of a new partition, who vote when its group begins. If no member is a host,
+ * the cluster's voters are the founders. An automatic partition without nodes also gets the founders as its nodes.
  *
  * first_map is NULL unless the cluster is being created. Then all members are alive, so an automatic partition gets
  * those that have the fewest replicas in that map. */
@@ -63,7 +63,7 @@ enum replica_flag {
     REPLICA_VOTED = 2, /* it votes in the outgoing majority; differs from REPLICA_VOTES until a change is committed */
     REPLICA_READY = 4, /* alive and caught up */
     REPLICA_MAY_LEAD = 8,
-    REPLICA_SENDS_AWAY = 16, /* its node is degraded (sickness.h; since 0.4), or it is leaving (since 0.5) */
+    REPLICA_SENDS_AWAY = 16, /* its node is degraded (sickness.h), or it is leaving */
 };
 
 /* The leader of a group sends this report to all nodes. The struct has no padding, so that memcmp can compare two
@@ -73,7 +73,7 @@ struct group_report {
     uint32_t count;
     uint64_t term; /* 0: there is no report yet */
     uint64_t leader;
-    uint64_t size_bytes, writes_per_second; /* holdfast 0.2 does not send these; then they are 0 */
+    uint64_t size_bytes, writes_per_second;
     uint64_t ids[MEMBERS_MAX];
     uint8_t flags[MEMBERS_MAX];
 };
@@ -95,10 +95,10 @@ bool group_report_survives(const struct group_report *report, const struct confi
  * moment. */
 bool placement_may_need(const struct pilot_view *cluster_view, const struct partition *p,
                         const struct group_report *report, uint64_t id);
-/* Sets leaders[i] to the member that should lead the group of reports[i]. Group 0 keeps its leader. With `gathers`, a
+/* Sets leaders[i] to the member that should lead the group of reports[i]. Group 0 keeps its leader. A
  * group in which all members of the cluster vote gets the leader of group 0, so that the groups share messages and
  * syncs. Any other group moves to a member that leads at least two groups fewer than its present leader. */
-void placement_spread(const struct group_report *reports, size_t count, bool gathers, uint64_t *leaders);
+void placement_spread(const struct group_report *reports, size_t count, uint64_t *leaders);
 
 /* ---- groups that cannot write ----------------------------------------------------------------------- */
 
@@ -126,7 +126,7 @@ void outages_add_unreached(struct outages *outages, const struct group_report *r
 
 /* ---- disk space ------------------------------------------------------------------------------------- */
 
-/* The *room* of a node: how many bytes it can still write before it is short of space. Nodes of 0.2 do not tell it. */
+/* The *room* of a node: how many bytes it can still write before it is short of space. */
 struct rooms {
     size_t count;
     struct room {

@@ -88,7 +88,7 @@ enum raft_message_type {
  *   install_snapshot      last_included_index and _term (with `from` they identify the snapshot), offset, chunk,
  *                         chunk_checksum, total_bytes; done: the last chunk. The core of the receiver gets
  *                         the message for its term only; the node takes the chunk. any_sender: the sender need not
- *                         lead; before 0.5 only for a repair. is_page_sum: since 0.5, the kind of the final digest
+ *                         lead. is_page_sum: the final digest is a page sum (stream_digest.h), as it must be
  *   install_snapshot_     the same identity; offset: bytes that are written, so the next one to send (an
  *     reply               interrupted transfer continues there); granted: accepted; done: installed and durable,
  *                         or not needed; neither: rejected, and offset is an enum catch_up_cause or 0
@@ -160,7 +160,7 @@ struct raft_message {
     uint64_t revision;
     /* With `revision`: users and roles have not changed after this entry of group 0; 0: not said. */
     uint64_t rights_index;
-    /* From FEATURE_LEVEL_0_4 on; 0: not said. A type has at most one of these. */
+    /* 0: not said. A type has at most one of these. */
     union {
         uint64_t offered_index;   /* the leader's log is durable up to here (early_commit.c) */
         uint64_t sequencer_term;  /* the sender was in no later term of group 0 (node/consensus/raft_confirm.c) */

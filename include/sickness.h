@@ -97,7 +97,6 @@ struct sickness_view {
     const struct configuration *configuration;
     size_t own;                               /* the place of this node */
     const struct vitals *vitals[MEMBERS_MAX]; /* NULL: there are no recent ones. Never NULL for this node */
-    bool is_old[MEMBERS_MAX];                 /* it is connected, but its version sends no vitals */
     bool partitioned;                         /* so this node may need any member, and not only the leader */
     bool is_leaderless;                       /* this node has known no leader for an election timeout */
     bool bears_slow_disk;                     /* the operator has set raft.disk_stall_ms to 0 */
@@ -152,7 +151,7 @@ struct member_standing standings_find(const struct standings *standings, uint64_
  * one; 0: none. A bad link delays each connection differently, and a member with a backlog cannot take over. */
 uint64_t standings_nearest(const struct standings *standings, const struct vitals *own);
 
-/* The sickness of all members as a node knows it, for operators. Members of 0.3 and silent ones are missing. */
+/* The sickness of all members as a node knows it, for operators. Silent members are missing. */
 struct sickness_report {
     uint64_t disk_write_us; /* of this node; 0: not known */
     size_t link_count;

@@ -42,6 +42,9 @@
 #define DB_FORMAT_0_1 2
 #define LOG_DB_FORMAT (DB_FORMAT_0_1 + FEATURE_LEVEL_NEWEST)
 #define KV_DB_FORMAT  (DB_FORMAT_0_1 + FEATURE_LEVEL_NEWEST)
+/* A new file has today's tables. It has the number that the previous release accepts for them until it learns its
+ * cluster's level, so that a node that joins during an upgrade can still be rolled back. */
+#define DB_FORMAT_OF_NEW_FILES (DB_FORMAT_0_1 + FEATURE_LEVEL_OLDEST)
 
 #define DAMAGE_TEXT_MAX 160 /* bytes of a sentence about damage */
 

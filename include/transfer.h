@@ -38,16 +38,15 @@ enum transfer_kind {
     /* The body of QUERY_TRANSFER. The answer is the value of one pair. ERR_OVERLOAD: ask again later. */
     TRANSFER_READ_ROWS,   /* the next IMPORT; `more`: kv.db has further rows */
     TRANSFER_READ_WINDOW, /* the next DROP */
-    /* A key at which to split the group. The answer has no pair if it uses at most `after` bytes, or has one key. */
-    TRANSFER_READ_MIDDLE,
-    /* Since 0.3, for src/node/multi/key_sizes.h. Reads rows after the change `after`; those before have `through`
+    TRANSFER_UNUSED,      /* keeps the numbers that follow */
+    /* For src/node/multi/key_sizes.h. Reads rows after the change `after`; those before have `through`
      * bytes. The answer has sample keys, and last the step with both numbers moved on. It has no pair if the group uses
      * at most `id` bytes. */
     TRANSFER_READ_SIZES,
-    /* Since 0.3, also for backups. Has no pair, and gets ERR_OVERLOAD until the replica has scanned its kv.db for this
+    /* Also for backups. Has no pair, and gets ERR_OVERLOAD until the replica has scanned its kv.db for this
      * question. */
     TRANSFER_READ_SCANNED,
-    /* Since 0.4, and only if the source has receipts (receipt.h). A query for the next IMPORT_RECEIPTS, and that
+    /* Only if the source has receipts (receipt.h). A query for the next IMPORT_RECEIPTS, and that
      * command. `after` and `through` are numbers of receipts in the source. */
     TRANSFER_READ_RECEIPTS,
     TRANSFER_IMPORT_RECEIPTS,

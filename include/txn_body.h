@@ -46,7 +46,7 @@ enum query_kind {
     /* A digest, and a backup_cluster (backup_report.h) as the message. Unless the digest is known_digest, system rows
      * follow as further pairs, and all leases. */
     QUERY_BACKUP_STATE,
-    QUERY_SIZES, /* keys and bytes by folder: sizes.h. Holdfast 0.2 refuses it with ERR_UNIMPLEMENTED */
+    QUERY_SIZES, /* keys and bytes by folder: sizes.h. */
     /* Keepalives, with ids in `body` as in COMMAND_LEASE_KEEPALIVE, and the same answer. Unless that has `succeeded`,
      * the command must be proposed. Only from FEATURE_LEVEL_0_3 on. */
     QUERY_LEASE_RENEW,
@@ -88,8 +88,7 @@ struct query {
     enum sort_target sort_target;
     union {
         bool keys_only;
-        /* lease ttl: answer with the seconds after which the keys are gone, not with the whole seconds that are left.
-         * Holdfast 0.4 ignores it. */
+        /* lease ttl: answer with the seconds after which the keys are gone, not with the whole seconds that are left. */
         bool until_gone;
     };
     union {
@@ -107,7 +106,7 @@ struct query {
         int64_t ttl_s;         /* lease shared */
     };
     /* txn: encoded. lease ttl with want_keys: empty, or key_spans.h. Then a group answers only with its first key
-     * outside of the spans, and the lease 0 stands for all leases. Holdfast 0.2 ignores the spans. */
+     * outside of the spans, and the lease 0 stands for all leases. */
     struct view body;
     /* The leader's cluster time when the read was confirmed; the raft actor sets it. 0 (serializable): use the latest
      * time that this node's state machine knows. */

@@ -7,7 +7,6 @@
  *    in memory. So no file and no backup can make a token. SIGNER is the beginning of the public key (struct auth).
  *  - MAC is an HMAC-SHA-256 of the rest, with the hash of the user's password as its key. It refuses wrong tokens
  *    cheaply.
- * Holdfast 0.2 ends its tokens after EXPIRY, and checks only the MAC. So both versions accept each other's tokens.
  *
  * A JSON Web Token has etcd's claims: username, revision and exp. One that a node makes also has holdfast_cluster, the
  * cluster id in hexadecimal. A restore or a recovery may lose a user, and a new user of that name must not inherit the

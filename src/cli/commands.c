@@ -1074,10 +1074,6 @@ static const struct usage_alias aliases[] = {
     {"--initial-advertise-peer-urls=", .after = "snapshot", .advice = FROM_CONFIG},
     {"--mark-compacted", .after = "snapshot", .advice = "omit it; --bump-revision implies it"},
     {"--skip-hash-check", .after = "snapshot", .advice = "omit it; a file without a hash is accepted"},
-
-    /* Not etcdctl's: these abbreviations work in 0.4, and --learner would make them ambiguous. */
-    {"--le=", .after = "put", .means = {"--lease"}},
-    {"--lea=", .after = "put", .means = {"--lease"}},
 };
 
 /* Using these would redirect the scripts of everyone who has them set for an etcd cluster. */

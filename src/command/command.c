@@ -311,8 +311,8 @@ unsigned command_feature_level(struct view in)
     struct view innermost = command_innermost(in);
     struct command c;
     if (innermost.size > 1 && innermost.data[1] == COMMAND_MAP && command_decode(innermost, &c) == OK &&
-        c.map.size > 0 && c.map.data[0] > 1) {
-        return FEATURE_LEVEL_0_3; /* a map begins with its own format, and holdfast 0.2 reads only the first */
+        c.map.size > 0 && c.map.data[0] > 2) {
+        return FEATURE_LEVEL_0_6; /* a map begins with its own format, and holdfast 0.5 reads only the first two */
     }
     unsigned outer = level_of(in);
     unsigned inner = level_of(innermost);

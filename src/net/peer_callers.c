@@ -38,8 +38,7 @@ void peer_callers_answered(struct peer_callers *c, const struct peer_hello *hell
 {
     bool is_new = !is_members_start(c, hello->boot_id);
     if (is_new) {
-        c->member = (struct peer_answerer){
-            .known = true, .vouches = hello->vouches, .boot_id = hello->boot_id, .since_us = now_us};
+        c->member = (struct peer_answerer){.known = true, .boot_id = hello->boot_id, .since_us = now_us};
     }
     /* An operator may have given the member's address to a former clone. */
     for (struct peer_caller *clone = c->clones; clone < c->clones + CLONES_MAX; clone++) {
@@ -155,7 +154,7 @@ static enum caller_verdict judge_same_start(const struct peer_callers *c, const 
 {
     const struct peer_answerer *member = &c->member;
     bool has_new_call = member->vouched_call_id != 0 && member->vouched_call_id != member->accepted_call_id;
-    if (!member->vouches || (has_new_call && caller->call_id == member->vouched_call_id)) {
+    if (has_new_call && caller->call_id == member->vouched_call_id) {
         return CALLER_IS_MEMBER;
     }
     if (!member->connected || member->vouched_us <= caller->at_us || now_us < caller->at_us + c->patience_us) {

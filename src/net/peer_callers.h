@@ -10,7 +10,7 @@
  * Rules
  *  1. A caller is accepted only if it has the boot id of the process that answered this node's last dial.
  *  2. That process must also vouch for the connection: it sends the random call id of its own newest HELLO back on the
- *     connection that this node dialled. A call id is accepted once. Versions before 0.5 do not vouch.
+ *     connection that this node dialled. A call id is accepted once.
  *  3. A caller is reported as a clone only if the member was there before it, and was heard again afterwards.
  *  4. If a caller has another boot id and the member is silent, the outbound connection may have outlived a power cut.
  *     It is dialled again.
@@ -46,7 +46,7 @@ struct peer_callers {
     struct peer_caller clones[CLONES_MAX];
     /* The process that answered this node's last dial. */
     struct peer_answerer {
-        bool known, connected, vouches;
+        bool known, connected;
         uint64_t boot_id;
         uint64_t since_us, heard_us;
         uint64_t vouched_call_id, vouched_us;

@@ -105,29 +105,21 @@ static bool may_join(const struct peer_hello *own, const struct peer_hello *othe
     return own->cluster_id != 0 || (own->expects && other->expects);
 }
 
-/* How a node with older files can return. Holdfast 0.1 does not choose a new id by itself. */
-static const char *way_back(const struct peer_hello *hello)
-{
-    return hello->feature_level < FEATURE_LEVEL_0_2
-               ? "install holdfast 0.2 or later on it, and it returns as a new member"
-               : "it returns as a new member";
-}
-
 /* Checks invariant 3. */
 static enum err check_start(const struct member_start *seen, const struct peer_hello *hello, struct peer_refusal *why)
 {
     if (hello->boot_number < seen->boot_number) {
         return refuse(why, ERR_OLDER_FILES,
                       "node '%s' came with start %" PRIu64 " after start %" PRIu64
-                      " was seen: its data directory was put back from an older copy; %s",
-                      hello->name, hello->boot_number, seen->boot_number, way_back(hello));
+                      " was seen: its data directory was put back from an older copy; it returns as a new member",
+                      hello->name, hello->boot_number, seen->boot_number);
     }
     if (hello->boot_number == seen->boot_number && hello->boot_id != seen->boot_id) {
         return refuse(why, ERR_OLDER_FILES,
                       "node '%s' came with start %" PRIu64
                       " for the second time: its data directory was put back from an "
-                      "older copy, or is a copy of one in use; %s",
-                      hello->name, hello->boot_number, way_back(hello));
+                      "older copy, or is a copy of one in use; it returns as a new member",
+                      hello->name, hello->boot_number);
     }
     return OK;
 }
@@ -183,13 +175,19 @@ enum err peer_handshake_check(const struct handshake_facts *facts, const struct 
         why->rival.is_sole_voter = configuration_pair_is_quorum(facts->configuration, own->member_id, own->member_id);
         return why->error;
     }
+    if (other->is_too_old) {
+        return refuse(why, ERR_VERSION,
+                      "node '%s' runs holdfast %s, which is too old to run beside node '%s' with holdfast %s; "
+                      "upgrade all nodes to " RELEASE_OLDEST " first, or stop all nodes and upgrade them together",
+                      other->name, other->release[0] != '\0' ? other->release : feature_level_release(0), own->name,
+                      own->release);
+    }
     if (other->feature_level < facts->configuration->feature_level) {
         const char *needed = feature_level_release(facts->configuration->feature_level);
         return refuse(why, ERR_VERSION,
                       "node '%s' runs holdfast %s, but the cluster uses what only holdfast %s and later understand; "
                       "install holdfast %s or later on node '%s'",
-                      other->name, other->release[0] != '\0' ? other->release : feature_level_release(0), needed,
-                      needed, other->name);
+                      other->name, other->release, needed, needed, other->name);
     }
     if (!name_listed(facts, other->name) && !(facts->accepts_joining && may_join(own, other))) {
         if (greeting->target[0] == '\0' && own->cluster_id == 0 && other->cluster_id == 0) {
@@ -229,8 +227,8 @@ enum err peer_handshake_check(const struct handshake_facts *facts, const struct 
             return refuse(why, ERR_OLDER_FILES,
                           "node '%s' has an older data directory (id %016" PRIx64
                           "): a newer one has taken its place (id "
-                          "%016" PRIx64 "); %s",
-                          other->name, other->member_id, bound_id, way_back(other));
+                          "%016" PRIx64 "); it returns as a new member",
+                          other->name, other->member_id, bound_id);
         }
         return refuse(why, ERR_REMOVED,
                       "node '%s' (id %016" PRIx64 ") was removed from the cluster; empty its data "

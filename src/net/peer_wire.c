@@ -97,7 +97,7 @@ enum err peer_frame_end(struct buffer *out, size_t begin)
 enum {
     HELLO_EXPECTS = 1,
     HELLO_UNLISTED = 2,
-    HELLO_VOUCHES = 4,
+    HELLO_SINCE_0_5 = 4,
     HELLO_REJECTED_AS_CLONE = 8,
     HELLO_TO_SEED = 16,
     HELLO_UNJOINABLE = 128
@@ -128,24 +128,18 @@ void peer_greeting_encode(enum peer_frame_type type, const struct peer_greeting 
     buffer_view(out, view_of_text(greeting->target));
     buffer_view(out, view_of_text(hello->peer));
     buffer_view(out, view_of_text(hello->client));
-    /* Holdfast 0.1 sends no more than this, and ignores what follows. */
     buffer_u16(out, (uint16_t)hello->feature_level);
     buffer_view(out, view_of_text(hello->release));
-    /* Holdfast 0.2 sends no more than this, and ignores what follows. */
     buffer_view(out, view_of_text(hello->zone));
     buffer_u8(out, (uint8_t)(hello->preference + LEADER_PRIORITY_DEFAULT));
     buffer_u8(out, (uint8_t)((hello->expects ? HELLO_EXPECTS : 0) | (hello->unlisted ? HELLO_UNLISTED : 0) |
-                             (hello->vouches ? HELLO_VOUCHES : 0) |
-                             (hello->rejected_as_clone ? HELLO_REJECTED_AS_CLONE : 0) |
+                             HELLO_SINCE_0_5 | (hello->rejected_as_clone ? HELLO_REJECTED_AS_CLONE : 0) |
                              (hello->to_seed ? HELLO_TO_SEED : 0) | (hello->unjoinable ? HELLO_UNJOINABLE : 0)));
     buffer_u64(out, hello->answer_digest);
     buffer_u32(out, hello->answer_number);
-    /* Holdfast 0.4 sends no more than this, and ignores what follows. */
-    if (hello->vouches) {
-        buffer_u64(out, hello->call_id);
-    }
+    buffer_u64(out, hello->call_id);
     /* Holdfast 0.5 sends no more than this, and ignores what follows. */
-    if (hello->vouches && hello->members_index != 0) {
+    if (hello->members_index != 0) {
         buffer_u64(out, hello->members_index);
         buffer_view(out, view_of_text(hello->stored_peer));
     }
@@ -210,6 +204,46 @@ static bool read_name(struct reader *in, char *out)
     return read_text(in, 1, MEMBER_NAME_MAX, out);
 }
 
+/* Reads the fields that follow those of holdfast 0.1. Of a release that is too old, only the version matters. False: a
+ * text is malformed. */
+static bool read_additions(struct reader *in, struct peer_hello *out)
+{
+    out->is_too_old = true;
+    if (in->size == 0) {
+        return true;
+    }
+    out->feature_level = reader_u16(in);
+    if (!read_text(in, 0, RELEASE_TEXT_MAX, out->release)) {
+        return false;
+    }
+    if (out->feature_level < FEATURE_LEVEL_OLDEST) {
+        return true;
+    }
+    if (!read_text(in, 0, MEMBER_NAME_MAX, out->zone) || !text_is_name(out->zone)) {
+        return false;
+    }
+    uint8_t priority = reader_u8(in);
+    out->preference = (int8_t)(MIN(priority, LEADER_PRIORITY_MAX) - LEADER_PRIORITY_DEFAULT);
+    uint8_t traits = reader_u8(in);
+    if ((traits & HELLO_SINCE_0_5) == 0) {
+        return true;
+    }
+    out->is_too_old = false;
+    out->expects = (traits & HELLO_EXPECTS) != 0;
+    out->unlisted = (traits & HELLO_UNLISTED) != 0;
+    out->rejected_as_clone = (traits & HELLO_REJECTED_AS_CLONE) != 0;
+    out->to_seed = (traits & HELLO_TO_SEED) != 0;
+    out->unjoinable = (traits & HELLO_UNJOINABLE) != 0;
+    out->answer_digest = reader_u64(in);
+    out->answer_number = reader_u32(in);
+    out->call_id = reader_u64(in);
+    if (in->size == 0) { /* it has no list, or runs holdfast 0.5 */
+        return true;
+    }
+    out->members_index = reader_u64(in);
+    return out->members_index == 0 || read_text(in, 0, MEMBER_ADDRESS_MAX, out->stored_peer);
+}
+
 enum err peer_greeting_decode(struct view body, struct peer_greeting *out)
 {
     struct reader in = {.data = body.data, .size = body.size, .failed = false};
@@ -233,29 +267,7 @@ enum err peer_greeting_decode(struct view body, struct peer_greeting *out)
                  read_text(&in, 0, MEMBER_NAME_MAX, read.target) &&
                  read_text(&in, 0, MEMBER_ADDRESS_MAX, read.hello.peer) &&
                  read_text(&in, 0, MEMBER_ADDRESS_MAX, read.hello.client);
-    if (names && in.size > 0) { /* otherwise the sender is holdfast 0.1 */
-        read.hello.feature_level = reader_u16(&in);
-        names = read_text(&in, 0, RELEASE_TEXT_MAX, read.hello.release);
-    }
-    if (names && in.size > 0) { /* otherwise it is holdfast 0.2 at most */
-        names = read_text(&in, 0, MEMBER_NAME_MAX, read.hello.zone) && text_is_name(read.hello.zone);
-        uint8_t priority = reader_u8(&in);
-        read.hello.preference = (int8_t)(MIN(priority, LEADER_PRIORITY_MAX) - LEADER_PRIORITY_DEFAULT);
-        uint8_t traits = reader_u8(&in);
-        read.hello.expects = (traits & HELLO_EXPECTS) != 0;
-        read.hello.unlisted = (traits & HELLO_UNLISTED) != 0;
-        read.hello.answer_digest = reader_u64(&in);
-        read.hello.answer_number = reader_u32(&in);
-        read.hello.vouches = (traits & HELLO_VOUCHES) != 0;
-        read.hello.rejected_as_clone = (traits & HELLO_REJECTED_AS_CLONE) != 0;
-        read.hello.to_seed = (traits & HELLO_TO_SEED) != 0;
-        read.hello.unjoinable = (traits & HELLO_UNJOINABLE) != 0;
-        read.hello.call_id = read.hello.vouches ? reader_u64(&in) : 0;
-    }
-    if (names && read.hello.vouches && in.size > 0) { /* otherwise it has no list, or is holdfast 0.5 at most */
-        read.hello.members_index = reader_u64(&in);
-        names = read.hello.members_index == 0 || read_text(&in, 0, MEMBER_ADDRESS_MAX, read.hello.stored_peer);
-    }
+    names = names && read_additions(&in, &read.hello);
     if (in.failed) {
         return ERR_TRUNCATED;
     }

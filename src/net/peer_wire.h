@@ -59,7 +59,7 @@ enum peer_frame_type {
     PEER_FRAME_REFUSED = 3,
     PEER_FRAME_MESSAGE = 4,
     PEER_FRAME_HELLO_UPDATE = 5,
-    PEER_FRAME_VOUCH = 6, /* only to a node whose hello has `vouches` */
+    PEER_FRAME_VOUCH = 6,
 };
 
 struct peer_frame {

@@ -978,7 +978,6 @@ struct snapshot_request {
     bool snapshot;         /* false: a hash */
     bool purges;           /* neither a copy nor a hash, but a defragmentation */
     uint64_t member;       /* the copy is for this member, or the hash for raft; 0: for a client */
-    bool is_page_sum;      /* the digest of the copy (stream_digest.h) */
     int64_t hash_revision; /* 0: the newest */
     /* A purge waits for this compaction, even if the replica has not applied it yet. */
     int64_t compact_revision;
@@ -1048,7 +1047,6 @@ struct snapshot_chunk {
     uint64_t verified_bytes; /* on the sending node, while it waits for the verification; otherwise 0 */
     /* If `done`: the digest of the whole file, and no part of it. Empty: the sender waits, but is alive. */
     struct bytes content;
-    bool is_page_sum;
     bool done;
 };
 

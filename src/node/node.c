@@ -349,7 +349,6 @@ void node_hello(const struct config *config, const struct node_stores *stores, u
     memcpy(out->zone, own->zone, sizeof(out->zone));
     out->preference = (int8_t)((int)own->leader_priority - LEADER_PRIORITY_DEFAULT);
     out->unlisted = config->unlisted;
-    out->vouches = true;
     out->expects = config->expect != 0;
     out->feature_level = FEATURE_LEVEL_NEWEST;
     (void)snprintf(out->release, sizeof(out->release), "%s", HOLDFAST_VERSION);

@@ -7,7 +7,7 @@
  * before. So a decoded map cannot have gaps or overlaps. Each partition ends with its origin u8 and its first bounds.
  * The transfer follows: phase u8, and unless that is 0: id u64, source u32, target u32, from, to, rows u64, bytes u64,
  * u8 whether there is a spare partition, and that partition. In format 2 each partition ends with u8 whether it is
- * automatic.
+ * automatic. In format 3 its first level follows, as u8.
  */
 #include "partition.h"
 #include "feature.h"
@@ -341,19 +341,22 @@ enum err partition_map_check(const struct partition_map *m, size_t *at, char *pr
 
 /* ---- encoding ----------------------------------------------------------------------------------- */
 
-enum { FORMAT_0_2 = 1 };
-
-unsigned partition_map_feature_level(const struct partition_map *m)
-{
-    bool newer = partition_map_of_group(m, GROUP_DEFAULT) == NULL || partition_map_leaves_group_0(m) ||
-                 partition_map_has_automatic(m);
-    return newer ? FEATURE_LEVEL_0_3 : FEATURE_LEVEL_PARTITIONS;
-}
+enum { FORMAT_0_2 = 1, FORMAT_0_3, FORMAT_0_6 };
+_Static_assert(FORMAT_0_6 == PARTITION_MAP_FORMAT, "format_of knows the newest format");
 
 /* A map has only one encoding, so its first byte says which members can read it. */
 static uint8_t format_of(const struct partition_map *m)
 {
-    return partition_map_feature_level(m) >= FEATURE_LEVEL_0_3 ? PARTITION_MAP_FORMAT : FORMAT_0_2;
+    bool has_levels = m->transfer.has_spare && m->transfer.spare.first_level != 0;
+    for (size_t i = 0; i < m->count; i++) {
+        has_levels = has_levels || m->items[i].first_level != 0;
+    }
+    if (has_levels) {
+        return FORMAT_0_6;
+    }
+    bool is_plain = partition_map_of_group(m, GROUP_DEFAULT) != NULL && !partition_map_leaves_group_0(m) &&
+                    !partition_map_has_automatic(m);
+    return is_plain ? FORMAT_0_2 : FORMAT_0_3;
 }
 
 static void write_partition(const struct partition *p, uint8_t format, struct buffer *out)
@@ -375,6 +378,9 @@ static void write_partition(const struct partition *p, uint8_t format, struct bu
     buffer_view(out, bytes_view(&p->first_to));
     if (format > FORMAT_0_2) {
         buffer_u8(out, p->automatic ? 1 : 0);
+    }
+    if (format >= FORMAT_0_6) {
+        buffer_u8(out, p->first_level);
     }
 }
 
@@ -451,6 +457,7 @@ static void read_partition(struct reader *in, uint8_t format, struct partition *
     out->first_from = bytes_copy(reader_view(in));
     out->first_to = bytes_copy(reader_view(in));
     out->automatic = format > FORMAT_0_2 && read_choice(in, 1) == 1;
+    out->first_level = format >= FORMAT_0_6 ? read_choice(in, FEATURE_LEVEL_NEWEST) : 0;
 }
 
 static void read_transfer(struct reader *in, uint8_t format, struct partition_transfer *out)

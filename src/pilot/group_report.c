@@ -74,9 +74,9 @@ static bool is_everywhere(const struct group_report *r, const struct group_repor
     return all;
 }
 
-void placement_spread(const struct group_report *reports, size_t count, bool gathers, uint64_t *leaders)
+void placement_spread(const struct group_report *reports, size_t count, uint64_t *leaders)
 {
-    const struct group_report *first = gathers ? group_reports_find(reports, count, 0) : NULL;
+    const struct group_report *first = group_reports_find(reports, count, 0);
     for (size_t i = 0; i < count; i++) {
         int flags = is_everywhere(&reports[i], first) ? group_report_flags(&reports[i], first->leader) : -1;
         leaders[i] = flags >= 0 && (flags & REPLICA_MAY_LEAD) != 0 ? first->leader : reports[i].leader;

@@ -416,7 +416,7 @@ bool pilot_is_better_successor(const struct pilot_view *view, const struct membe
     if (voter->preference != best->preference) {
         return voter->preference > best->preference;
     }
-    return seen->is_old != to_beat->is_old ? to_beat->is_old : seen->is_nearest;
+    return seen->is_nearest;
 }
 
 /* Whether the leader should hand over to this voter. */

@@ -2,6 +2,8 @@
 /* placement.c: the replicas and voters of one group; see placement.h. */
 #include "placement.h"
 
+#include "feature.h"
+
 #include "margin.h"
 
 #include <stdio.h>
@@ -121,6 +123,7 @@ void placement_found(struct partition *p, const struct configuration *cluster, c
     }
     pick(p, cluster, rank, PARTITIONS_MAX, wanted == 0 || wanted > PARTITION_NODES_MAX ? PARTITION_NODES_MAX : wanted,
          votes);
+    p->first_level = cluster->feature_level >= FEATURE_LEVEL_0_6 ? (uint8_t)cluster->feature_level : 0;
     p->founder_count = 0;
     for (size_t step = 0; step < cluster->count; step++) {
         size_t i = member_at_step(p, cluster, step);

@@ -220,15 +220,15 @@ static struct sickness find_bad_link(const struct sickness_view *view)
     return worst;
 }
 
-/* A full disk is a sickness as long as most members have room. Members of 0.3 count as having room. */
+/* A full disk is a sickness as long as most members have room. */
 static struct sickness find_full_disk(const struct sickness_view *view)
 {
     struct sickness found = {.kind = SICK_DISK_FULL, .own = view->vitals[view->own]->free_bytes};
     struct margin room = {0};
     for (size_t i = 0; i < member_count(view); i++) {
         const struct vitals *v = view->vitals[i];
-        if (v != NULL || view->is_old[i]) {
-            margin_add_voter(&room, v == NULL || !v->disk_full);
+        if (v != NULL) {
+            margin_add_voter(&room, !v->disk_full);
         }
         if (v != NULL && !v->disk_full && (found.usual == 0 || v->free_bytes < found.usual)) {
             found.usual = v->free_bytes;
@@ -294,7 +294,6 @@ struct sickness sickness_find(const struct sickness_view *view)
     if (leader == 0 && !hears_majority(view)) {
         return (struct sickness){.kind = SICK_ALONE};
     }
-    /* This needs no figures of the leader's links, so it also works with a leader of 0.3. */
     if (leader != 0 && view->is_leaderless) {
         return (struct sickness){.kind = SICK_CUT_OFF, .other = leader};
     }
@@ -341,7 +340,7 @@ static bool goes_first(const struct sickness_view *view, size_t at, const struct
 /* This node's own word is not enough, because its links may be the bad ones. */
 bool sickness_member_is_gone(const struct sickness_view *view, size_t at)
 {
-    bool is_reached = view->is_old[at] || view->vitals[at] != NULL, has_witness = false;
+    bool is_reached = view->vitals[at] != NULL, has_witness = false;
     for (size_t i = 0; i < member_count(view) && !is_reached; i++) {
         const struct link_figures *link = measured(view, i, at);
         is_reached = link != NULL && !link->silent;
@@ -383,7 +382,7 @@ static bool others_went_on(const struct sickness_view *view, uint64_t sound_for_
     for (size_t i = 0; i < member_count(view); i++) {
         const struct vitals *v = view->vitals[i];
         went_on = went_on || (v != NULL && i != view->own && v->led_for_us > sound_for_us + SICK_FOR_US);
-        has_news = has_news || (v != NULL && i != view->own) || view->is_old[i];
+        has_news = has_news || (v != NULL && i != view->own);
     }
     return went_on || !has_news;
 }

@@ -51,8 +51,7 @@ static bool gains_by_offer(const struct raft *r, const struct progress *p)
 
 void early_commit_offer(struct raft *r)
 {
-    if (r->log.durable_index <= early_commit_read_index(r) || r->commit_index < r->term_first_index ||
-        membership_settled(r)->feature_level < FEATURE_LEVEL_0_4) {
+    if (r->log.durable_index <= early_commit_read_index(r) || r->commit_index < r->term_first_index) {
         return;
     }
     for (size_t i = 0; i < r->progress_count; i++) {

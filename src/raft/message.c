@@ -7,9 +7,9 @@
  * `fields`, a chunk or a u8 refusal where the type has one, then the entries if the flag says so. One table says which
  * type has which field, so encoding and decoding cannot differ.
  *
- * Format 2 has the u64 rights_index after `term`. It needs FEATURE_LEVEL_0_3, and is used only if that field is not 0.
- * Format 3 has a further u64 after it, which struct raft_message names by the type. It needs FEATURE_LEVEL_0_4, and is
- * used only if that field is not 0.
+ * Format 2 has the u64 rights_index after `term`. It is used only if that field is not 0.
+ * Format 3 has a further u64 after it, which struct raft_message names by the type. It too is used only if that
+ * field is not 0.
  *
  * Invariants
  *  1. A field that the type does not have is not sent, and is 0 after decoding.

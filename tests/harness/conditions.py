@@ -186,19 +186,6 @@ class Conditions(Examined):
         n2.start()
         n3.start()
 
-    def test_only_the_client_does_not_reach_a_member(self) -> None:
-        """Since 0.4 the other members pass the questions on."""
-        n1, _, _ = self.prepare(e2e.Cluster(3))
-        for node in self.cluster:
-            node.program = str(released.programs(released.V0_3) / "holdfastd")
-        self.cluster.start()
-        self.see()
-        edit(n1, f'listen_client = "{n1.client_address}"', f'listen_client = "127.0.0.1:{e2e.free_port()}"')
-        restart(n1)
-        self.see("member_unreachable", "n1 is connected to the cluster", n1)
-        n1.write_config()
-        restart(n1)
-
     def test_partitions_with_one_voter(self) -> None:
         _, _, n3 = self.begin(extra=groups.listed("bc"))
         self.ignored.add("file_not_applied")
@@ -287,33 +274,19 @@ class Conditions(Examined):
             edit(node, "snapshot_bytes_per_second = 1000;", "")
             node.signal(signal.SIGHUP)
 
-    def test_a_member_does_not_serve_for_an_unknown_cause(self) -> None:
-        """It lacks only a few entries, and a sender of 0.4 reports no progress."""
-        n1, n2, n3 = self.prepare(e2e.Cluster(3, raft=SHORT_LOG + SLOW_SNAPSHOTS))
-        self.ignored |= {"upgrade_unfinished", "damage_not_checked"}  # no metric says why n3 cannot be compared
-        n1.program = n2.program = str(released.programs(released.V0_4) / "holdfastd")
-        self.cluster.start()
-        leave_behind(n3)
-        n3.start()
-        self.see("member_not_serving", r"n3 does not serve linearizable reads: .* It is missing \d+ log entries", n3)
-        lift_snapshot_limit(self.cluster)
-
-    def test_a_member_runs_0_2(self) -> None:
-        old = str(released.programs(released.V0_2) / "holdfastd")
+    def test_a_member_runs_the_previous_release(self) -> None:
+        old = str(released.programs(released.V0_5) / "holdfastd")
         n1, n2, n3 = self.prepare(e2e.Cluster(3))
         new = {node: node.program for node in self.cluster}
         n1.program = n2.program = n3.program = old
         self.cluster.start()
-        code, out, _ = self.run_ctl("doctor")
-        self.assertEqual(code, 3, out)
-        self.assertIn("must run holdfast 0.3", out)
         for node in self.cluster:
             if node is n3:
-                self.see("upgrade_unfinished", "n3 runs holdfast 0.2.0.* too old to be examined", n3)
+                self.see("upgrade_unfinished", "n3 runs holdfast 0.5.0", n3)
             node.program = new[node]
             restart(node)
             node.wait_healthy()
-        self.see("upgrade_unfinished", "version is still 0.2", severity="NOTE")
+        self.see("upgrade_unfinished", "version is still 0.4", severity="NOTE")
         for node in self.cluster:
             node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
             restart(node)

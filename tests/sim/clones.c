@@ -59,7 +59,7 @@ static void advance(struct cluster *c, size_t node)
     if (clone->number == 0) {
         (void)clone_take(c, node);
     } else if (!clone->runs) {
-        clone_start(c, node, heads && clone->hello.vouches); /* a snapshot of an old version cannot be recognised */
+        clone_start(c, node, heads);
     } else if (heads) {
         clone_start(c, node, false);
     } else {

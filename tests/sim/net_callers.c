@@ -101,7 +101,7 @@ static void probe(struct sim_peer *p)
     const struct sim_peer *other = net_peer_named(n, p->peer, p->own.name);
     if (other != NULL && other->own.boot_id != p->out_hello.boot_id) {
         net_peer_hung_up(p, NULL);
-    } else if (other != NULL && other->own.vouches && other->connection != 0) {
+    } else if (other != NULL && other->connection != 0) {
         peer_callers_vouched(&p->callers, other->connection, runner_now_us(n->runner));
     }
 }

@@ -227,11 +227,11 @@ static void users(struct cluster *c)
     whole_use_users(c);
 }
 
-/* The first node runs 0.3. */
-static void beside_0_3(struct cluster *c)
+/* The first node runs the previous release. */
+static void beside_0_5(struct cluster *c)
 {
     prepare(c, PARTITIONS);
-    c->versions = (struct versions_plan){.on = true, .old_level = FEATURE_LEVEL_0_3};
+    c->versions = (struct versions_plan){.on = true};
     c->machines[0].has_old = true;
 }
 
@@ -387,21 +387,6 @@ static void a_long_cut_is_no_loss_of_files(struct cluster *c)
     c->scenario_state.forbidden = "no leader can be elected";
     stage_cut(c, leader, follower_of(c, leader));
     stage_pass(c, 30000);
-    end(c);
-}
-
-/* The first leader gives way to a node of the new version, because one of 0.3 would refuse all writes. No node refuses
- * one meanwhile. */
-static void full_leader_beside_0_3(struct cluster *c)
-{
-    size_t first = begin(c);
-    size_t leader = first == 0 ? 1 : first;
-    cluster_move_leader(c, first, leader);
-    stage_wait(c, stage_leads, leader, 5000, "a node of the new version leads");
-    stage_pass(c, 3000);
-    stage_set_room(c, leader, 0);
-    (void)whole_steady_measure(c, NOTICE_MS);
-    stage_expect(c, stage_leads(c, 3 - leader), "the other node of the new version leads");
     end(c);
 }
 
@@ -791,14 +776,13 @@ const struct scenario scenarios_sick[] = {
     SICK("replicas_isolated", 5, replicas, ISOLATED),
     SICK("users_follower_disk", 3, users, DISK_FOLLOWER),
     SICK("users_leader_link", 3, users, LINK_LEADER),
-    SICK("beside_0_3_follower_disk", 3, beside_0_3, DISK_FOLLOWER),
-    SICK("beside_0_3_follower_link", 5, beside_0_3, LINK_FOLLOWER),
-    SICK("beside_0_3_cut", 3, beside_0_3, CUT_BOTH_WAYS),
+    SICK("beside_0_5_follower_disk", 3, beside_0_5, DISK_FOLLOWER),
+    SICK("beside_0_5_follower_link", 5, beside_0_5, LINK_FOLLOWER),
+    SICK("beside_0_5_cut", 3, beside_0_5, CUT_BOTH_WAYS),
     SCENARIO("followers_are_cut_in_one_group", 3, 3, one_group, followers_are_cut),
     NAMED(followers_are_cut, 5, 5, replicas),
     NAMED(standby_gets_the_vote, 4, 3, replicas),
     NAMED(a_long_cut_is_no_loss_of_files, 3, 3, one_group),
-    NAMED(full_leader_beside_0_3, 3, 3, beside_0_3),
     NAMED(degraded_follower_throttles_nothing, 3, 3, small_log_and_window),
     NAMED(full_leader_refuses_nothing, 3, 3, one_group),
     NAMED(idle_node_returns, 3, 3, one_group),

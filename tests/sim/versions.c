@@ -2,7 +2,7 @@
 /* versions.c: see versions.h. */
 #include "cluster.h"
 
-#include "node/cluster/duties_state.h"
+#include "node/consensus/raft_state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -34,7 +34,6 @@ void versions_draw(struct cluster *c)
     uint64_t random = c->seed ^ UINT64_C(0x76657273696f6e73);
     c->versions.on = random_below(&random, 3) == 0;
     c->versions.random = random;
-    c->versions.old_level = c->whole != NULL ? FEATURE_LEVEL_PARTITIONS : FEATURE_LEVEL_0_1;
     uint32_t wait_s = (uint32_t)(draw(c, 0, 1) * draw(c, 1, 15));
     for (size_t i = 0; c->versions.on && i < c->node_count; i++) {
         c->machines[i].has_old = draw(c, 0, 3) != 0;
@@ -86,9 +85,7 @@ static void call_operator(void *context, uint64_t argument)
     if (draw(c, 1, REQUEST_PARTS) == 1) {
         size_t asked = (size_t)draw(c, 0, c->node_count - 1);
         bool undo = draw(c, 0, 1) == 0;
-        if (!c->machines[asked].runs_old) { /* the old version has no such request */
-            ask_for_drain(c, asked, node, undo);
-        }
+        ask_for_drain(c, asked, node, undo);
     } else {
         install(c, node,
                 draw(c, 0, 2) ==
@@ -114,8 +111,8 @@ void versions_heal(struct cluster *c)
 
 void versions_starts(struct cluster *c, size_t node, const struct node_stores *stores)
 {
-    bool refuses = stores->meta.configuration.feature_level > c->versions.old_level ||
-                   stores->recovered.configuration.feature_level > c->versions.old_level;
+    bool refuses = stores->meta.configuration.feature_level > FEATURE_LEVEL_OLDEST ||
+                   stores->recovered.configuration.feature_level > FEATURE_LEVEL_OLDEST;
     struct machine *m = &c->machines[node];
     if (m->has_old && refuses) {
         c->version_figures.refused_starts++;
@@ -128,9 +125,8 @@ void versions_starts(struct cluster *c, size_t node, const struct node_stores *s
 void versions_hello(const struct cluster *c, size_t node, struct peer_hello *hello)
 {
     if (c->machines[node].runs_old) {
-        hello->feature_level = c->versions.old_level;
-        hello->release[0] = '\0';
-        hello->vouches = false;
+        hello->feature_level = FEATURE_LEVEL_OLDEST;
+        memcpy(hello->release, RELEASE_OLDEST, sizeof(RELEASE_OLDEST));
     }
 }
 
@@ -147,7 +143,7 @@ static void check_raise(struct cluster *c, size_t leader, const struct configura
     for (size_t i = 0; i < c->node_count; i++) {
         const struct machine *m = &c->machines[i];
         bool runs = m->state == MACHINE_RUNNING && runner_now_us(c->runner) > m->started_us + UNNOTICED_US;
-        if (m->runs_old && runs && now->feature_level > c->versions.old_level &&
+        if (m->runs_old && runs && now->feature_level > FEATURE_LEVEL_OLDEST &&
             configuration_find(now, c->checks.nodes[i].member_id) >= 0) {
             cluster_fail(
                 c, "n%zu breaks rule 2 of versions.h: it raises the level to %u, but member n%zu runs the old version",
@@ -162,12 +158,8 @@ void versions_ran(struct cluster *c, size_t node)
     if (!c->versions.on || core == NULL) {
         return;
     }
-    if (c->machines[node].runs_old) { /* it never steps aside */
-        const struct raft_actor *raft = runner_private_of(c->machines[node].actors->raft);
-        raft->duties->sickness.tick_us = UINT64_MAX;
-    }
     const struct configuration *now = raft_configuration(core);
-    if (c->machines[node].runs_old && now->feature_level > c->versions.old_level) { /* Rule 1 */
+    if (c->machines[node].runs_old && now->feature_level > FEATURE_LEVEL_OLDEST) { /* Rule 1 */
         cluster_fail(
             c, "n%zu breaks rule 1 of versions.h: it runs the old version, but has a configuration of feature level %u",
             node + 1, now->feature_level);

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * versions.h: in one run of three the machines run two versions. An operator upgrades them one by one and takes some
- * back, while other faults happen. The operator also drains members, which only the new version supports.
+ * back, while other faults happen. The operator also drains members.
  *
- * A machine with the old version runs the same program, but announces the feature level of 0.1, or that of 0.2 in
- * runs with whole nodes (include/feature.h). The simulator adds two differences. The old version does not judge whether it is
- * sick. And it refuses to start on files with a higher level; the machine then gets the new version.
+ * The old version is the previous release. It runs the same program, but announces FEATURE_LEVEL_OLDEST
+ * (include/feature.h), and refuses to start on files with a higher level; the machine then gets the new version.
  *
  * Rules that are checked here:
  *  1. A machine with the old version never has a configuration of a level that it cannot read. So it also has no such
@@ -22,7 +21,6 @@ struct cluster;
 
 struct versions_plan {
     bool on, healed;
-    unsigned old_level;
     uint64_t random;
     uint64_t raised_index; /* index of the last configuration with a level that was checked */
 };

@@ -16,11 +16,11 @@ EXIT_DATA_FORMAT = 65
 
 class Rolling(AcknowledgedTest):
     release: released.Release
-    cluster_version: str  # the highest that the release knows
+    extra = ""  # settings of the three nodes
 
     def setUp(self) -> None:
         self.old = str(released.programs(self.release) / "holdfastd")
-        self.cluster = e2e.Cluster(4)
+        self.cluster = e2e.Cluster(4, extra=self.extra)
         self.n4 = self.cluster.nodes.pop("n4")  # joins later
         self.addCleanup(self.n4.close)
         for node in self.cluster:
@@ -86,15 +86,11 @@ class Rolling(AcknowledgedTest):
         self.n4.start()
         self.n4.wait_healthy()
 
-    def run_under_load(self, upgrade: Callable[[Load], None], version_after: str) -> None:
-        """version_after: the cluster version after `upgrade`. If it is still that of the release, old programs may return."""
+    def run_under_load(self, upgrade: Callable[[Load], None]) -> None:
         load = Load(self.cluster)
         load.start()
         try:
             upgrade(load)
-            if version_after != self.cluster_version:
-                self.old_programs_are_refused(version_after)
-                self.progress(load, "old programs refused, n4 joined")
         finally:
             load.end()
         self.assertEqual(load.problems, [])

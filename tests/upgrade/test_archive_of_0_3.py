@@ -64,7 +64,7 @@ class Continued(unittest.TestCase):
         c.start_service(node, str(old / "holdfastctl"))
         node.client.put("c", "1")
         node.wait_log("cannot continue the archive")
-        e2e.wait_until(lambda: "restart it with 0.4" in e2e.run([e2e.HOLDFASTCTL, "-e", c.endpoints, "doctor"])[1], "doctor names it")
+        e2e.wait_until(lambda: "; upgrade it" in e2e.run([e2e.HOLDFASTCTL, "-e", c.endpoints, "doctor"])[1], "doctor names it")
         self.assertEqual(c.files(), files)
 
 

@@ -20,10 +20,11 @@ class Upgrade(unittest.TestCase):
             node.program = str(released.programs(released.V0_3) / "holdfastd")
         node = cluster.start()["n1"]
         node.client.put("k", VALUE)
-        damage.stop(node)
+        for one in cluster:
+            damage.stop(one)
+            one.program = e2e.HOLDFASTD
         damage.write(f"{node.data_dir}/raft.db", 63, bytes([5 ^ 8]))
-        node.program = e2e.HOLDFASTD
-        node.start()
+        cluster.start()
         node.wait_log("log repaired")
         self.assertEqual(node.client.range("k").kvs[0].value, VALUE)
 
@@ -37,25 +38,15 @@ class Upgrade(unittest.TestCase):
         cluster.wait_equal_revision()
 
         damage.zero(damage.stop(one), "history")
-        one.program = e2e.HOLDFASTD
-        one.start()
-        one.wait_log("no member with holdfast 0.3 or later has an intact copy")
-        e2e.wait_until(lambda: two.client.put("meanwhile", "v"), "the old nodes work beside it")
-
         damage.stop(two)
-        two.program = e2e.HOLDFASTD
-        two.start()
-        cluster.wait_healthy()
-        self.assertEqual(damage.metric(one, "repairs_total"), 1)
-        damage.wait_metric(one, "replicas_without_checksums", 1)
-        self.assertRegex(ctl.ctl(cluster.endpoints, "check")[1], r"n3\W+not checked .* older than 0.3")
-
         damage.flip(damage.stop(three), VALUE)
-        three.program = e2e.HOLDFASTD
+        for node in cluster:
+            node.program = e2e.HOLDFASTD
+        one.start()
+        two.start()
+        one.wait_log("replica repaired")  # one fault at a time: two bad copies of three would be a majority
         three.start()
-        for node in one, two:
-            node.wait_log("all rows have checksums")
-        # n3 may be repaired first, with a snapshot that has its checksums already.
+        two.wait_log("all rows have checksums")
         damage.wait_metric(three, "replicas_without_checksums", 0)
         cluster.wait_healthy()
         code, out, err = ctl.ctl(cluster.endpoints, "check")

@@ -87,7 +87,7 @@ class KeptData(unittest.TestCase):
         node.wait_healthy()
 
     def check_with_backup(self, name: str, extra: str, has_archive: bool = False) -> None:
-        """The first start keeps the old formats. The second one finishes the upgrade."""
+        """The first start reaches the formats of 0.5. The second one finishes the upgrade."""
         cluster, expected = self.open(name, 1, extra)
         node = cluster["n1"]
         self.check_answers(node, expected, False)

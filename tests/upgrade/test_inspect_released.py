@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`holdfastctl sql` on the files of released versions, and `holdfastctl du` beside a member of 0.2."""
+"""`holdfastctl sql` on the files of released versions."""
 import json
 import pathlib
 import tarfile
 import unittest
 
-from harness import cluster as e2e, ctl, inspecting, released
+from harness import cluster as e2e, inspecting
 
 
 class Released(unittest.TestCase):
@@ -23,18 +23,6 @@ class Released(unittest.TestCase):
                 self.assertEqual(inspecting.plain(copy, "SELECT count(*) FROM keys"), [(len(expected["revisions"][str(revision)]),)])
                 self.assertEqual(inspecting.rows(node, "SELECT op FROM log WHERE op GLOB 'operation*'"), [])
                 self.assertEqual(inspecting.files(node), before)
-
-    def test_du_says_that_a_replica_is_too_old(self):
-        cluster = e2e.Cluster(2, extra='partitions = ({ name = "a"; to = "m"; }, { name = "z"; from = "m"; nodes = ["n2"]; voters = 1; });')
-        self.addCleanup(cluster.close)
-        new, old = cluster
-        old.program = str(released.programs(released.V0_2) / "holdfastd")
-        cluster.start()
-        for key in ("a", "z"):
-            new.client.put(key, "v")
-        self.assertEqual(inspecting.folders_by_du(new, "a"), [("a", 1, 2, 0, 0)])
-        self.assertIn("runs holdfast 0.2", ctl.ctl(new.client_address, "du")[2])
-        self.assertEqual(new.client.range("z").count, 1)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-Three nodes of the released holdfast 0.2.0 or 0.3.0, with partitions and users, are upgraded one after the other. A client that has
+Three nodes of the released holdfast 0.5.0, with partitions and users, are upgraded one after the other. A client that has
 logged in before writes, renews its lease and watches at every node all the while. It never logs in again, and misses no event.
 """
 from __future__ import annotations
@@ -12,9 +12,9 @@ import unittest
 import contents
 from harness import released
 
-from harness import cluster as e2e, rpc, watching, web
+from harness import cluster as e2e, rpc, secured, watching, web
 from harness.rpc import grpc
-from harness.users import DENIED, User, basic, refusal
+from harness.users import DENIED, User, basic, password, refusal
 
 KEYS = ("ann/a", "ann/z")  # in two partitions
 WRITES_PER_STEP = 12
@@ -90,11 +90,9 @@ class Client:
             user.close()
 
 
-class From0_2(unittest.TestCase):
-    release, old_level = released.V0_2, 2
-
+class From0_5(unittest.TestCase):
     def setUp(self) -> None:
-        self.old = str(released.programs(self.release) / "holdfastd")
+        self.old = str(released.programs(released.V0_5) / "holdfastd")
         self.cluster = e2e.Cluster(3, extra="auth = { bcrypt_cost = 4; token_ttl_s = 3600; };\n" + contents.PARTITIONS)
         self.addCleanup(self.cluster.close)
         for node in self.cluster:
@@ -124,6 +122,11 @@ class From0_2(unittest.TestCase):
                     bob.ask("Lease", "LeaseRevoke", ID=lease)
                     self.assertEqual((bob.range("bob/k").count, refusal(bob.range, "ann/a")), (0, DENIED))
 
+    def split(self, node: e2e.Node, key: str) -> None:
+        """All founders of the new group must begin it alike, or `check` finds that they differ."""
+        for words in ["partition", "split", key], ["check"]:
+            secured.must(e2e.HOLDFASTCTL, "-e", node.client_address, "--user", f"root:{password('root')}", "--timeout", "50s", *words)
+
     def upgrade(self, client: Client) -> None:
         n1, n2, n3 = self.cluster
         client.goes_on("three nodes of the old version")
@@ -131,7 +134,8 @@ class From0_2(unittest.TestCase):
             self.exchange(node, program)
             client.goes_on(f"{node.name} runs {program}")
             self.log_ins_count_everywhere()
-        self.assertEqual(self.level(n2), self.old_level)
+        self.split(n2, "ann/b")
+        self.assertEqual(self.level(n2), 4)
         for node in (n1, n3, n2):
             node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
             self.exchange(node, e2e.HOLDFASTD)
@@ -139,6 +143,7 @@ class From0_2(unittest.TestCase):
         e2e.wait_until(lambda: all(self.level(node) == 5 for node in self.cluster), "feature level 5")
         self.log_ins_count_everywhere()
         self.exchange(n1, e2e.HOLDFASTD)  # it forgets the tokens that it has seen
+        self.split(n1, "ann/x")
         client.goes_on("feature level 5")
 
     def test_a_client_goes_on_with_its_token(self) -> None:
@@ -158,10 +163,6 @@ class From0_2(unittest.TestCase):
                 versions = [version for _, of, version in seen if of == key.encode()]
                 self.assertEqual(versions, list(range(1, len(versions) + 1)))
         self.cluster.check_logs()
-
-
-class From0_3(From0_2):
-    release, old_level = released.V0_3, 3
 
 
 if __name__ == "__main__":

@@ -14,7 +14,6 @@ from console import ConsoleTest
 from harness import cluster as e2e, conditions, damage, groups, secured, web
 from harness.web import b64
 
-from harness import released
 
 ROLES = "tbody td[data-title=Role]"
 STATES = "tbody td[data-title=State]"
@@ -91,7 +90,6 @@ class Changes(ConsoleTest):
     def test_round_trips_and_a_member_that_has_stepped_aside(self):
         cluster = self.new_cluster(5)
         cluster["n2"].write_config(extra=f"store = {{ low_space_bytes = {1 << 40}; }};")
-        cluster["n5"].program = str(released.programs(released.V0_3) / "holdfastd")
         cluster.start()
         self.load()
         self.browser.wait_text("n2 is degraded (aside) because its disk is full", "#findings")
@@ -101,9 +99,9 @@ class Changes(ConsoleTest):
 
         def first_row():
             return [re.sub(r"^\d.*", "figure", text, flags=re.S) for text in self.browser.texts("#round-trips tbody tr:first-child td")]
-        self.wait_equal(first_row, ["", "figure", "figure", "figure", "–"])
+        self.wait_equal(first_row, ["", "figure", "figure", "figure", "figure"])
         cluster["n4"].kill9()
-        self.wait_equal(first_row, ["", "figure", "figure", "silent", "–"])
+        self.wait_equal(first_row, ["", "figure", "figure", "silent", "figure"])
         self.check_looks("round-trips")
 
     def test_a_damaged_member_is_named(self):
@@ -413,30 +411,6 @@ class Insight(ConsoleTest):
         self.go("clients")
         b.wait_text(f"No data from {silent.name}")
         b.wait_text(f"{self.node.name}/", "#clients")
-
-    def test_beside_a_node_of_0_3(self):
-        cluster = self.new_cluster(3, election_timeout_ms=2000, heartbeat_ms=200)
-        cluster["n3"].program = str(released.programs(released.V0_3) / "holdfastd")
-        cluster.start()
-        self.load()
-        self.wait_lines(STATES, ["up"] * 3)
-        self.browser.wait_text("n3 runs holdfast 0.3.0", "#findings")
-        self.wait_lines("#findings [data-key=member_unreachable]", [])
-        self.go("node", name="n3")
-        self.browser.wait_text('node = "n3"', "#settings")
-        self.confirm("Check now", "Check")
-
-    def test_beside_a_node_of_0_2(self):
-        cluster = self.new_cluster(3)
-        cluster["n3"].program = str(released.programs(released.V0_2) / "holdfastd")
-        cluster.start()
-        self.load()
-        self.browser.wait_text("n3 runs holdfast 0.2.0", "#findings")
-        for view, text in ("top", "127.0.0.1"), ("clients", "n1/"), ("events", "is the leader"), ("node", "1 replica"):
-            self.go(view, name="n3")
-            self.browser.wait_text(text, ".card")
-            self.wait_lines("main :is(.note, .problem)", [f"No data from n3: it runs holdfast 0.2.0, but this requires {version}."
-                                                          for version in (["0.3", "0.5"] if view == "node" else ["0.3"])])
 
 
 class Access(ConsoleTest):

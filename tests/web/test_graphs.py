@@ -9,7 +9,6 @@ from selenium.webdriver import ActionChains, Keys
 
 from harness import cluster as e2e, conditions, odd_machine, users
 
-from harness import released
 
 HOUR_S = 3600
 UNITS_MS = {"µs": 0.001, "ms": 1, "s": 1000}
@@ -135,20 +134,6 @@ class Graphs(ConsoleTest):
         self.assertEqual(b.execute_script(style), own_style)
         b.wait_text("No data from n1", "#history")
         self.wait_equal(lambda: "Keys 1 " in self.lines(".tiles")[0], True)
-
-    def test_the_overview_beside_a_node_of_0_4(self):
-        cluster = self.new_cluster(3, election_timeout_ms=2000, heartbeat_ms=200)
-        cluster["n3"].program = str(released.programs(released.V0_4) / "holdfastd")
-        cluster.start()
-        for key in "a", "b":
-            self.put(key, "v")
-        self.load()
-        self.browser.wait_text("No data from n3: it runs holdfast 0.4.0, but this requires 0.5.", "#history")
-        self.wait_equal(lambda: sorted(self.legend("memory")), ["n1", "n2"])
-        self.wait_equal(lambda: bool(re.search(r"Keys 2 Store size [\d.]+ .iB ", self.lines(".tiles")[0])), True)
-        for column, known in ("CPU", r"[\d.]+ %"), ("Memory", r"[\d.]+ MiB"), ("Uptime", r"\d+ (s|min.*)"):
-            self.wait_equal(lambda: [bool(re.fullmatch(known, text)) or text for text in self.lines(f"td[data-title={column}]")],
-                            [True, True, "–"])
 
 
 if __name__ == "__main__":

@@ -200,8 +200,7 @@ static Holdfast__V1__Finding *message_of(const struct doctor_finding *f)
 static void report_no_facts(struct doctor *d, Holdfast__V1__Examination *const *asked, size_t count)
 {
     const char *error = count > 0 ? asked[0]->error : "";
-    const char *advice =
-        "Members must run holdfast 0.3 or later. Before 0.4, their client addresses must be reachable from here.";
+    const char *advice = "Check that the endpoints are nodes of holdfast, and read their logs.";
     for (size_t i = 0; i < count; i++) {
         bool wrong = strstr(asked[i]->error, "authentication failed") != NULL;
         if (wrong || strstr(asked[i]->error, "user name is empty") != NULL ||

@@ -16,14 +16,6 @@
 #define BEHIND_ADVICE \
     "Wait for it to catch up. If it does not, check its disk, its network and raft.snapshot_bytes_per_second."
 
-/* Whether the member runs holdfast 0.1 or 0.2. These lack the method Examine, so they tell no facts. */
-static bool is_old(const struct doctor_member *m)
-{
-    char series[sizeof("0.2.")] = "";
-    memcpy(series, m->seen->version, strnlen(m->seen->version, sizeof(series) - 1));
-    return strcmp(series, "0.1") == 0 || strcmp(series, "0.1.") == 0 || strcmp(series, "0.2.") == 0;
-}
-
 /* The member's alarm about a damaged replica. NULL: its replicas are sound. */
 static const Holdfast__V1__Alarm *alarm_of(const struct doctor *d, const struct doctor_member *m)
 {
@@ -61,7 +53,7 @@ static struct phrase missing_members(const struct doctor *d)
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (m->down) {
             missing[count++] = m;
-        } else if (m->facts == NULL && !is_old(m)) {
+        } else if (m->facts == NULL) {
             connected[connected_count++] = m;
         }
     }
@@ -212,10 +204,9 @@ static void check_member(struct doctor *d, const struct doctor_member *m, const 
     if (d->cluster->from_leader && !m->seen->caught_up && m->seen->lag_entries >= BEHIND_ENTRIES) {
         doctor_report(d, "member_behind", WARNING, m, BEHIND_ADVICE,
                       "%s has not acknowledged the last %" PRIu64 " log entries.", m->name, m->seen->lag_entries);
-    } else if (m->facts == NULL && !is_old(m)) {
+    } else if (m->facts == NULL) {
         const char *why = m->asked == NULL ? "it was not asked" : m->asked->error;
-        doctor_report(d, "member_unreachable", WARNING, m,
-                      "Check the node's log. A node older than 0.4 must be reachable from here at its client address.",
+        doctor_report(d, "member_unreachable", WARNING, m, "Check the node's log.",
                       "%s is connected to the cluster, but could not be examined from here: %s.", m->name,
                       why[0] != '\0' ? why : "another node answers at its address");
     } else if (m->facts != NULL) {
@@ -275,8 +266,7 @@ static void check_upgrade(struct doctor *d)
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (m->seen->version[0] != '\0' && strcmp(m->seen->version, newest) != 0) {
             doctor_report(d, "upgrade_unfinished", WARNING, m, "Finish the rolling upgrade, one node at a time.",
-                          "%s runs holdfast %s, while others run %s.%s", m->name, m->seen->version, newest,
-                          is_old(m) ? " It is too old to be examined." : "");
+                          "%s runs holdfast %s, while others run %s.", m->name, m->seen->version, newest);
         }
     }
     if (upgrade != NULL && strverscmp(upgrade->possible_release, upgrade->release) > 0) {

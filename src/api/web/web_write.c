@@ -14,7 +14,8 @@ static struct view view_in(const struct buffer *b)
     return view_of(b->data, b->size);
 }
 
-bool rest_write_is_of_0_4(const struct rest_request *r)
+/* Whether the command needs COMMAND_FORM_0_4. */
+static bool needs_form_0_4(const struct rest_request *r)
 {
     return r->verb == REST_ADD || r->idempotency_key.size > 0;
 }
@@ -88,7 +89,7 @@ static struct command command_of(const struct rest_request *r, struct view key, 
 {
     txn_body_encode(body, room);
     struct command command = {.op = COMMAND_TXN, .key = key, .body = view_in(room)};
-    command.flags = rest_write_is_of_0_4(r) ? COMMAND_FORM_0_4 : 0;
+    command.flags = needs_form_0_4(r) ? COMMAND_FORM_0_4 : 0;
     if (r->idempotency_key.size > 0) {
         command.receipt = receipt_of(r, value);
     }
@@ -117,7 +118,7 @@ struct command rest_write_command(const struct rest_request *r, struct view valu
         write.value = view_of_text(addend);
         write.flags = COMMAND_ADD;
     }
-    if (r->if_match.given || r->if_none_match.given || rest_write_is_of_0_4(r)) {
+    if (r->if_match.given || r->if_none_match.given || needs_form_0_4(r)) {
         return txn_of(r, &write, value, room);
     }
     if (r->verb == REST_DELETE) {

@@ -22,8 +22,6 @@ struct rest_outcome {
     char counter[REST_NUMBER_MAX]; /* its new value */
 };
 
-/* Whether the command needs FEATURE_LEVEL_0_4. */
-bool rest_write_is_of_0_4(const struct rest_request *r);
 /* The command. Its views borrow from `r`, `value` and `room`, which the caller frees. */
 struct command rest_write_command(const struct rest_request *r, struct view value, struct buffer *room);
 /*
@@ -37,7 +35,7 @@ enum err rest_write_rejection(const struct rest_request *r);
 /*
  * Makes that error final: a command with the write's receipt that changes nothing. Its condition never holds, and its
  * answer is an empty delete, where that of any other failed condition is a read. If a retry of the write has overtaken
- * it, it gets that one's answer. holdfast 0.4 applies it alike, and answers a retry with 412.
+ * it, it gets that one's answer.
  */
 struct command rest_write_reject(const struct rest_request *r, struct view value, struct buffer *room);
 struct rest_outcome rest_write_outcome(const struct result *result);

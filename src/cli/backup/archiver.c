@@ -62,12 +62,11 @@ void archiver_resume(struct archiver *a, struct point end, int64_t through, uint
 }
 
 /*
- * Returns the stamp that follows `previous`. After a jump of the clock, a stamp gets a new era (stamp.h). Holdfast 0.3
- * knows no eras. So until the upgrade is finished, stamps advance by one millisecond while the clock is behind them.
+ * Returns the stamp that follows `previous`. After a jump of the clock, a stamp gets a new era (stamp.h).
  */
-static int64_t next_stamp(const struct archiver *a, int64_t previous, int64_t time_ms, enum clock_jump jump)
+static int64_t next_stamp(int64_t previous, int64_t time_ms, enum clock_jump jump)
 {
-    return a->has_eras ? stamp_next(previous, MAX(time_ms, INT64_C(1)), jump) : MAX(time_ms, previous + 1);
+    return stamp_next(previous, MAX(time_ms, INT64_C(1)), jump);
 }
 
 static void take_state(struct archiver *a, struct side_state *now)
@@ -81,7 +80,7 @@ static void take_state(struct archiver *a, struct side_state *now)
 static void begin_chain(struct archiver *a, int64_t revision, struct side_state *now)
 {
     int64_t stamp =
-        next_stamp(a, MAX(a->end.stamp, a->floor_stamp), a->cluster_ms, stamp_jump_of_step(a->followed.jumped_ms));
+        next_stamp(MAX(a->end.stamp, a->floor_stamp), a->cluster_ms, stamp_jump_of_step(a->followed.jumped_ms));
     set_end(a, (struct point){revision, stamp}, revision);
     take_state(a, now);
 }
@@ -126,7 +125,7 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
     if (e->jump == JUMP_NONE && mark->time_ms > followed->jump_after_ms) {
         e->jump = stamp_jump_of_step(followed->jumped_ms);
     }
-    int64_t stamp = next_stamp(a, e->reached.stamp, mark->time_ms, e->jump);
+    int64_t stamp = next_stamp(e->reached.stamp, mark->time_ms, e->jump);
     bool jumps = stamp_era(stamp) != stamp_era(e->reached.stamp);
     bool is_last = mark->revision >= e->revision;
     if (jumps && !point_equal(e->reached, a->end)) {
@@ -155,7 +154,7 @@ static void take_present(struct archiver *a, struct ending *e)
     struct followed *followed = &a->next.followed;
     enum clock_jump jump = e->jump != JUMP_NONE ? e->jump : stamp_jump_of_step(followed->jumped_ms);
     int64_t previous = MAX(e->reached.stamp, a->floor_stamp);
-    int64_t stamp = next_stamp(a, previous, a->cluster_ms, jump);
+    int64_t stamp = next_stamp(previous, a->cluster_ms, jump);
     bool may_have_jumped = a->followed.resumed || stamp_era(stamp) != stamp_era(e->reached.stamp);
     e->closed = may_have_jumped && !point_equal(e->reached, a->end);
     if (e->closed) {
@@ -289,7 +288,6 @@ static void take_clock(struct archiver *a, int64_t cluster_ms, uint64_t asked_ms
 static void take_facts(struct archiver *a, const Holdfast__V1__GetBackupStateResponse *cluster)
 {
     const Holdfast__V1__Origin *origin = cluster->origin;
-    a->has_eras = cluster->feature_level >= FEATURE_LEVEL_0_4;
     a->origin = (struct archive_origin){0};
     if (origin != NULL) {
         a->origin = (struct archive_origin){origin->cluster_id, origin->revision, origin->archive_end};

@@ -70,7 +70,6 @@ struct archiver {
     /* From the last answer of the cluster. */
     int64_t cluster_ms; /* the cluster's clock; 0: the cluster has not answered yet */
     struct archive_origin origin;
-    bool has_eras;
 
     /* private to archiver.c */
     struct change_feed feed;

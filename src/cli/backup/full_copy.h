@@ -4,7 +4,7 @@
  * So its memory does not grow with the store.
  *
  * The stream is an *export* (ExportKeys), which is sequential on the node's disk and outlasts compactions, but cannot
- * be resumed. If a node cannot serve one, because it is of holdfast 0.4 or short of space, a range read replaces it.
+ * be resumed. If a node cannot serve one, because it is short of space, a range read replaces it.
  */
 #ifndef HOLDFAST_CLI_FULL_COPY_H
 #define HOLDFAST_CLI_FULL_COPY_H

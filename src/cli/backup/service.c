@@ -204,8 +204,8 @@ static void collect_check(struct service *s)
 /* ---- while it is not active ---------------------------------------------------------------------- */
 
 /*
- * Tell the own node whether this service could take over. A failure is ignored: a node with holdfast 0.3 does not know
- * the request, and a node that refuses the user remembers the refusal itself.
+ * Tell the own node whether this service could take over. A failure is ignored, because a node that refuses the user
+ * remembers the refusal itself.
  */
 static void tell_node(struct service *s)
 {

@@ -126,8 +126,7 @@ static enum err hash_cluster(struct verifying *v, uint32_t *out, struct problem 
 /*
  * Whether to report this result to the cluster. Only "sound" and "damaged" are reported, and even these not in two
  * cases:
- *  - No service has reported yet. The first report raises the cluster's version, and then no member can go back to
- *    holdfast 0.2. A command that only checks must not cause that.
+ *  - No service has reported yet. A command that only checks must not make the cluster expect backups.
  *  - The archive has no file of this cluster. The operator may have named the wrong place, which says nothing about the
  *    archive that the service writes.
  */

@@ -6,7 +6,6 @@
  */
 #include "cluster_manage.h"
 
-#include "cli/cluster/upgrade_warning.h"
 #include "cli/commands.h"
 #include "cli/connection/credentials.h"
 #include "api/plan/cluster_plan.h"
@@ -87,7 +86,7 @@ static void find_wait(struct cli_session *session, const Holdfast__V1__GetCluste
         return;
     }
     Holdfast__V1__GetPartitionsResponse *map = fetch_partitions(session);
-    if (map == NULL && c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS) {
+    if (map == NULL) {
         text_copy(text, WAIT_TEXT_MAX, "the list of partitions is unavailable");
     }
     for (size_t i = 0; map != NULL && i < map->n_partitions && text[0] == '\0'; i++) {
@@ -139,7 +138,6 @@ enum cli_exit cluster_hand_over(struct cli_session *session, const char *name, c
     holdfast__v1__drain_request__init(&request);
     text_copy(copy, sizeof(copy), name);
     request.name = copy;
-    cli_warn_of_upgrade(session->arguments, FEATURE_LEVEL_0_2);
     /* CLI_READ, because a drain is safe to repeat */
     enum cli_exit code = cli_call(session, METHOD_DRAIN, &request.base, CLI_READ, NULL);
     if (code != CLI_OK) {

@@ -6,7 +6,6 @@
 #include "cluster_manage.h"
 
 #include "api/plan/cluster_plan.h"
-#include "cli/cluster/upgrade_warning.h"
 #include "cli/commands.h"
 #include "cli/connection/ask.h"
 #include "cli/connection/each_member.h"
@@ -36,28 +35,6 @@ enum cli_exit cluster_no_member(const char *name)
 }
 
 /* ---- calls -------------------------------------------------------------------------------------- */
-
-/*
- * A leader of holdfast 0.1 does not report versions. Then they are moved into its answer `to` from `from`, the answer
- * of the node that was asked first.
- */
-static void take_versions(Holdfast__V1__GetClusterResponse *to, Holdfast__V1__GetClusterResponse *from)
-{
-    if (to->upgrade != NULL || from->upgrade == NULL) {
-        return;
-    }
-    to->upgrade = from->upgrade;
-    from->upgrade = NULL;
-    for (size_t i = 0; i < to->n_members; i++) {
-        for (size_t k = 0; k < from->n_members; k++) {
-            if (to->members[i]->id == from->members[k]->id) {
-                char *version = to->members[i]->version;
-                to->members[i]->version = from->members[k]->version;
-                from->members[k]->version = version;
-            }
-        }
-    }
-}
 
 /* The answer of the leader itself, or NULL if it does not come in time. */
 static Holdfast__V1__GetClusterResponse *ask_leader(const struct cli_session *session,
@@ -90,7 +67,6 @@ enum cli_exit cluster_fetch(struct cli_session *session, Holdfast__V1__GetCluste
     if (!got->from_leader && got->leader_client[0] != '\0') {
         Holdfast__V1__GetClusterResponse *better = ask_leader(session, got);
         if (better != NULL) {
-            take_versions(better, got);
             cli_free(got);
             got = better;
         }
@@ -208,18 +184,9 @@ enum cli_exit cluster_set_paused(struct cli_session *session, bool paused)
 enum cli_exit cluster_set_remove_after(struct cli_session *session, uint32_t after_s)
 {
     Holdfast__V1__SetWishRequest policy = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
-    Holdfast__V1__SetWishResponse *response = NULL;
     policy.set_remove_after_s = true;
     policy.remove_after_s = after_s;
-    cli_warn_of_upgrade(session->arguments, FEATURE_LEVEL_0_3);
-    enum cli_exit code = cli_call(session, METHOD_SET_WISH, &policy.base, CLI_WRITE, &response);
-    if (code == CLI_OK && (response->wish == NULL || response->wish->remove_after_s != after_s)) {
-        fprintf(stderr,
-                "holdfastctl: the removal timeout was not changed; upgrade all members to holdfast 0.3 or later\n");
-        code = CLI_FAILED;
-    }
-    cli_free(response);
-    return code;
+    return cli_call(session, METHOD_SET_WISH, &policy.base, CLI_WRITE, NULL);
 }
 
 /* ---- scale, replace ----------------------------------------------------------------------------- */
@@ -316,7 +283,6 @@ static int drain(const struct cli_arguments *arguments, bool undo)
     holdfast__v1__drain_request__init(&request);
     request.name = name;
     request.undo = undo;
-    cli_warn_of_upgrade(arguments, FEATURE_LEVEL_0_2);
     return change(arguments, METHOD_DRAIN, &request.base);
 }
 

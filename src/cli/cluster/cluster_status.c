@@ -58,13 +58,12 @@ static void print_policy(const Holdfast__V1__GetClusterResponse *c)
     }
     if (policy->remove_after_s != 0) {
         printf("an unreachable non-voting member is removed after %u s\n", policy->remove_after_s);
-    } else if (c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_0_3) {
+    } else {
         printf("an unreachable member is removed only when the member list is full and a new node joins\n");
     }
     print_autopilot(c);
 }
 
-/* Print the cluster's version. Nodes of holdfast 0.1 do not report it. */
 static void print_upgrade(const Holdfast__V1__GetClusterResponse *c)
 {
     const Holdfast__V1__Upgrade *upgrade = c->upgrade;
@@ -134,8 +133,7 @@ static void list_members(struct listing *l, const Holdfast__V1__GetClusterRespon
     for (size_t i = 0; i < c->n_members; i++) {
         const Holdfast__V1__Member *m = c->members[i];
         bool has_connected = m->role != HOLDFAST__V1__ROLE__ROLE_DECLARED;
-        bool has_priority = has_connected && c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_0_3;
-        uint32_t priority = has_priority ? m->leader_priority : LEADER_PRIORITY_DEFAULT;
+        uint32_t priority = has_connected ? m->leader_priority : LEADER_PRIORITY_DEFAULT;
         char role[ROLE_TEXT_MAX];
         int size = snprintf(role, sizeof(role), "%s%s%s%s", cluster_role_text(m->role), m->leader ? ", leader" : "",
                             m->draining ? ", draining" : "", m->aside != NULL ? ", aside" : "");
@@ -168,12 +166,6 @@ static void list_members(struct listing *l, const Holdfast__V1__GetClusterRespon
         listing_close(l);
     }
     listing_close(l);
-}
-
-/* Whether the cluster's version allows partitions. Nodes of an older version do not know GetPartitions. */
-static bool has_partitions(const Holdfast__V1__GetClusterResponse *c)
-{
-    return c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;
 }
 
 static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1__GetClusterResponse *c,
@@ -212,10 +204,8 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
     }
     backup_status_list(&l, c->backup);
     listing_text(&l, "damage", NULL, c->damage);
-    if (has_partitions(c)) {
-        listing_text(&l, "outage", NULL, c->outage);
-        code = partitions_list_groups(session, &l);
-    }
+    listing_text(&l, "outage", NULL, c->outage);
+    code = partitions_list_groups(session, &l);
     listing_end(&l);
     return code;
 }
@@ -275,7 +265,7 @@ enum cli_exit cluster_print(struct cli_session *session, bool fails_on_outage)
         print_zones(cluster);
         print_upgrade(cluster);
         backup_status_print(cluster->backup);
-        code = has_partitions(cluster) ? partitions_list_groups(session, &groups) : CLI_OK;
+        code = partitions_list_groups(session, &groups);
         listing_end(&groups);
         printf("%s%s", cluster->outage, cluster->outage[0] != '\0' ? "\n" : "");
         printf("%s%s", cluster->damage, cluster->damage[0] != '\0' ? "\n" : "");

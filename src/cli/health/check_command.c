@@ -121,10 +121,9 @@ static void judge_silence(struct checked_member *m, uint64_t now_ms)
         m->answered_ms = now_ms;
         return;
     }
-    bool is_old = m->member->status == GRPC_UNIMPLEMENTED;
     const char *why = m->starts > 0 && !refuses ? "has stopped answering; its log says whether it has found damage"
                                                 : m->member->problem;
-    (void)snprintf(m->remark, sizeof(m->remark), "%s", is_old ? "its holdfast is older than 0.3" : why);
+    (void)snprintf(m->remark, sizeof(m->remark), "%s", why);
     m->outcome = !refuses && m->answered_ms != 0 && now_ms - m->answered_ms < SILENT_MS ? UNDER_WAY : NOT_CHECKED;
 }
 

@@ -3,7 +3,7 @@
  * hash_command.c: asks every member for the hash of its keys and history at the same revision and prints whether
  * all agree. Without --rev it uses the highest revision that all members have reached.
  *
- * Members of holdfast 0.1 hash their history too. So different hashes mean nothing if the members have compacted up to
+ * Members of etcd hash their history too. So different hashes mean nothing if the members have compacted up to
  * different revisions.
  */
 #include "cli/commands.h"

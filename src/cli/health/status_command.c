@@ -116,8 +116,7 @@ static void read_version(struct status *s, struct member_status *of)
         (void)snprintf(of->cluster, sizeof(of->cluster), "%s", cluster->cluster);
         (void)snprintf(of->outage, sizeof(of->outage), "%s", cluster->outage);
         (void)snprintf(of->damage, sizeof(of->damage), "%s", cluster->damage);
-        of->may_have_partitions =
-            cluster->upgrade != NULL && cluster->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;
+        of->may_have_partitions = true; /* etcd has no such method */
         of->how_to_promote = how_to_promote(cluster->wish);
         of->certificate_files_invalid = cluster->certificate_files_invalid;
         for (size_t i = 0; i < cluster->n_certificates; i++) {

@@ -52,8 +52,6 @@ static enum cli_exit ask_revision(struct cli_session *session, struct past *past
         node->marked_ms = times->n_marks > 0 ? times->marks[0]->time_ms : 0;
         past->oldest_ms = times->oldest != NULL ? times->oldest->time_ms : 0;
         cli_free(times);
-    } else if (session->answer.status == GRPC_UNIMPLEMENTED || session->answer.status == GRPC_FAILED_PRECONDITION) {
-        fprintf(stderr, "  revision timestamps require cluster version 0.3 or later; --rev works with every version\n");
     }
     return code;
 }

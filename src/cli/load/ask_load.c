@@ -43,8 +43,7 @@ void ask_load_end(struct listing *l, const struct each_member *all)
     (void)fflush(stdout);
     for (const struct asked_member *m = all->members; m < all->members + all->count; m++) {
         if (m->response == NULL) {
-            fprintf(stderr, "holdfastctl: the clients of %s are missing: %s\n", m->name,
-                    m->status == GRPC_UNIMPLEMENTED ? "it runs a version before 0.3" : m->problem);
+            fprintf(stderr, "holdfastctl: the clients of %s are missing: %s\n", m->name, m->problem);
         }
     }
 }

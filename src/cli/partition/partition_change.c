@@ -7,7 +7,6 @@
 #include "partition_commands.h"
 #include "api/plan/partition_plan.h"
 #include "cli/cluster/cluster_manage.h"
-#include "cli/cluster/upgrade_warning.h"
 #include "cli/commands.h"
 #include "cli/connection/members.h"
 #include "cli/options.h"
@@ -201,11 +200,6 @@ static bool was_cancelled(const struct partition_request *r, const struct partit
 static enum cli_exit carry_out(struct change *c, const struct partition_request *r)
 {
     char text[PARTITION_STEP_TEXT_MAX];
-    if (r->partition.automatic || leaves_group_0(r, &c->map)) {
-        cli_warn_of_upgrade(c->session.arguments, FEATURE_LEVEL_0_3);
-    } else if (c->version == 0 && r->action != PARTITION_CANCEL) {
-        cli_warn_of_upgrade(c->session.arguments, FEATURE_LEVEL_PARTITIONS);
-    }
     enum cli_exit code = send_request(c, r);
     if (code != CLI_OK) {
         return code;

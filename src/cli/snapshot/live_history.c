@@ -190,7 +190,7 @@ static enum err find_revision(struct fetch *f)
     } else if (cli_call(&f->side.session, METHOD_GET_PARTITIONS, NULL, CLI_READ_EXPECTING(""), &map) == CLI_OK) {
         f->revision = map->version != 0 ? facts->revision - 1 : 0;
         cli_free(map);
-    } else if (answer->status != GRPC_UNIMPLEMENTED) { /* holdfast 0.1 has no such method, and no partitions */
+    } else if (answer->status != GRPC_UNIMPLEMENTED) { /* etcd has no such method, and no partitions */
         problem_set(f->problem, "the partitions cannot be listed: %s",
                     answer->status != GRPC_OK ? answer->message : "no answer");
         return ERR_CLOSED;

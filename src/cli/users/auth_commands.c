@@ -2,7 +2,6 @@
 /* auth_commands.c: `holdfastctl auth`, `user` and `role`: etcd's Auth service, with the commands and texts of
  * etcdctl. */
 #include "feature.h"
-#include "cli/cluster/upgrade_warning.h"
 #include "cli/commands.h"
 #include "cli/connection/members.h"
 #include "cli/connection/password.h"
@@ -67,7 +66,6 @@ static enum cli_exit change(const struct cli_arguments *a, enum method_kind meth
 static enum cli_exit change(const struct cli_arguments *a, enum method_kind method, const ProtobufCMessage *request,
                             const char *format, ...)
 {
-    cli_warn_of_upgrade(a, FEATURE_LEVEL_PARTITIONS);
     struct cli_session session = {.arguments = a};
     enum cli_exit code = cli_call(&session, method, request, CLI_WRITE, NULL);
     cli_session_close(&session);
@@ -345,7 +343,6 @@ int command_user_passwd(const struct cli_arguments *a)
     Etcdserverpb__AuthUserChangePasswordRequest request;
     etcdserverpb__auth_user_change_password_request__init(&request);
     request.name = borrow(a->words[2]);
-    cli_warn_of_upgrade_if(a, FEATURE_LEVEL_0_4, "if the user has no password yet, ");
     request.password = new_password(a, request.name);
     enum cli_exit code = request.password == NULL
                              ? CLI_USAGE

@@ -71,13 +71,10 @@ static enum err execute(struct backup_writer *w, const char *sql)
     return vfs_error(sqlite3_exec(w->db, sql, NULL, NULL, NULL));
 }
 
-/* Creates a table without keys in the format of holdfast 0.3, which is the first version with archives. */
 static enum err create_table(const char *folder, uint64_t cluster_id, struct problem *problem)
 {
-    struct kv_batch *batch = kv_batch_create_first(cluster_id, FEATURE_LEVEL_0_3);
-    log_set_level(LOG_WARNING); /* a new table would report the upgrade of its format */
+    struct kv_batch *batch = kv_batch_create_first(cluster_id, FEATURE_LEVEL_NEWEST);
     enum err error = kv_writer_write_once(folder, 0, 0, batch, problem);
-    log_set_level(LOG_INFO);
     kv_batch_free(&batch);
     return error;
 }

@@ -135,7 +135,7 @@ static int add_functions(struct node_files *f, const struct group_file *g)
     if (g->group != GROUP_DEFAULT || g->file.format < DB_FORMAT_0_1 + FEATURE_LEVEL_0_3) {
         return SQLITE_OK;
     }
-    return sqlite3_prepare_v2(handle, KV_TIME_OF("?1", KV_MARK_MS), -1, &f->time_of, NULL);
+    return sqlite3_prepare_v2(handle, KV_TIME_OF("?1"), -1, &f->time_of, NULL);
 }
 
 static enum err read_state(struct node_files *f, struct group_file *g, struct problem *problem)

@@ -100,7 +100,7 @@ const struct source views_sources[] = {
          {SAME_NUMBER("idx")},
          {SAME_NUMBER("term")},
          {TEXT("type", LOG_TYPE_NAME)},
-         {TEXT("op", LOG_OP_NAME(LOG_NAMES_0_2 LOG_NAMES_0_3))},
+         {TEXT("op", LOG_OP_NAME)},
          {TEXT("key", "CASE WHEN type <> 1 THEN '' ELSE substr(data, " LOG_KEY_AT ", key_size) END")},
          {NUMBER("size", "length(data)")},
          {TEXT("origin_hex", "printf('%016x', origin)")},

@@ -16,7 +16,6 @@
 #include "restore.h"
 
 #include "auth_jump.h"
-#include "shared_lease.h"
 #include "feature.h"
 #include "files/backup/backup.h"
 #include "store/host_files.h"
@@ -139,13 +138,8 @@ static enum err remove_old_rows(struct kv_reader *reader, struct kv_batch *batch
     return error;
 }
 
-/*
- * Starts each lease again at the cluster time of the backup, and removes the rows about the old cluster.
- *
- * A table that was made from an archive or from a file of etcd has FEATURE_LEVEL_0_3. If it has a shared lease, the new
- * cluster begins at the level that knows them. Otherwise clients could revoke that lease.
- */
-static enum err renew_rows(const struct restore_settings *s, struct kv_meta *kv, struct kv_batch *batch,
+/* Starts each lease again at the cluster time of the backup, and removes the rows about the old cluster. */
+static enum err renew_rows(const struct restore_settings *s, const struct kv_meta *kv, struct kv_batch *batch,
                            struct problem *problem)
 {
     struct kv_reader *reader = NULL;
@@ -166,9 +160,6 @@ static enum err renew_rows(const struct restore_settings *s, struct kv_meta *kv,
     for (size_t i = 0; error == OK && i < count; i++) {
         leases[i].deadline_us = kv->cluster_time_us + (uint64_t)leases[i].ttl_s * 1000000;
         kv_batch_add_lease(batch, &leases[i], false);
-        if (shared_lease_has_id(leases[i].id) && kv->configuration.feature_level == FEATURE_LEVEL_0_3) {
-            kv->configuration.feature_level = FEATURE_LEVEL_0_4;
-        }
     }
 out:
     mem_free(leases);
@@ -176,10 +167,8 @@ out:
     return error;
 }
 
-/* Records where the data comes from. Data of etcd has no cluster id, and the tables of holdfast 0.1 have no system
- * rows. */
-static void add_origin(const struct backup *b, const struct restore_settings *s, unsigned feature_level,
-                       struct kv_batch *batch)
+/* Records where the data comes from. Data of etcd has no cluster id. */
+static void add_origin(const struct backup *b, const struct restore_settings *s, struct kv_batch *batch)
 {
     struct backup_origin origin = {.cluster_id = b->facts.cluster_id, .revision = b->facts.revision};
     struct buffer row = {0};
@@ -188,9 +177,6 @@ static void add_origin(const struct backup *b, const struct restore_settings *s,
     }
     origin.heir_id = s->cluster_id;
     origin.cluster_id = origin.cluster_id != 0 ? origin.cluster_id : BACKUP_FOREIGN_ORIGIN;
-    if (feature_level < FEATURE_LEVEL_PARTITIONS) {
-        return;
-    }
     backup_origin_encode(&origin, &row);
     kv_batch_add_system(batch, view_of_text(KV_ORIGIN_ROW), view_of(row.data, row.size), false);
     buffer_free(&row);
@@ -203,12 +189,12 @@ static void add_predecessor(struct configuration *c, uint64_t cluster_id)
     }
 }
 
-/* The members change. The feature level stays, because the tables have the format of that level (feature.h). The
- * removed ids stay, because they include the earlier predecessors. */
+/* The members change, and the feature level becomes the newest, which also upgrades the tables. The removed ids stay,
+ * because they include the earlier predecessors. */
 static void describe_cluster(const struct backup *b, const struct restore_settings *s, uint64_t member_id,
                              struct configuration *out)
 {
-    unsigned feature_level = out->feature_level;
+    out->feature_level = FEATURE_LEVEL_NEWEST;
     memset(out->members, 0, sizeof(out->members));
     memset(out->declared, 0, sizeof(out->declared));
     out->declared_count = 0;
@@ -222,9 +208,6 @@ static void describe_cluster(const struct backup *b, const struct restore_settin
     out->members[0].voter_incoming = out->members[0].voter_outgoing = true;
     out->members[0].leaving = false;
     out->members[0].added_as = 0;
-    if (feature_level < FEATURE_LEVEL_0_3) {
-        out->policy.remove_after_s = POLICY_REMOVE_IF_FULL;
-    }
 }
 
 /* Writes the new membership and the revision. The membership counts as one more log entry, of a later term. */
@@ -241,7 +224,7 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
     if (error != OK) {
         goto out;
     }
-    add_origin(b, s, kv->configuration.feature_level, batch);
+    add_origin(b, s, batch);
     describe_cluster(b, s, member_id, &kv->configuration);
     kv->applied_index++;
     kv->applied_term++;

@@ -33,6 +33,7 @@ static void first_map(const struct partition_map *saved, const struct member *fo
         p.origin = PARTITION_BEGAN_SO;
         p.first_from = p.first_to = (struct bytes){0};
         p.founder_count = p.group == 0 ? 0 : 1;
+        p.first_level = p.group == 0 ? 0 : FEATURE_LEVEL_NEWEST;
         p.founders[0] = founder->id;
         if (p.automatic) {
             p.node_count = 1;
@@ -51,12 +52,11 @@ static void add_range(struct kv_batch *batch, const struct partition *p)
     buffer_free(&name);
 }
 
-/* A table without keys, as if entry 1 of term 1 had been applied. */
-static enum err begin_table(const char *data_dir, const struct partition *p, const struct configuration *cluster,
-                            const struct kv_batch *first, struct problem *problem)
+/* Writes the state of a table, as if entry 1 of term 1 had been applied. The table gets the format of this level. */
+static enum err write_state(const char *data_dir, const struct partition *p, const struct configuration *cluster,
+                            unsigned feature_level, const struct kv_batch *first, struct problem *problem)
 {
-    /* The rows move between tables of one format, so the table gets the cluster's feature level. */
-    struct kv_batch *batch = kv_batch_create_first(cluster->cluster_id, cluster->feature_level);
+    struct kv_batch *batch = kv_batch_create_first(cluster->cluster_id, feature_level);
     batch->revision = first->revision;
     batch->compact_revision = first->compact_revision;
     batch->members->members[batch->members->count++] = cluster->members[0];
@@ -308,13 +308,15 @@ enum err restore_groups(const struct backup *b, const char *data_dir, const stru
     struct partition_map map;
     struct buffer encoded = {0};
     enum err error = OK;
+    /* Rows move between tables of one format, so the tables are upgraded last. */
+    const unsigned backup_level = (unsigned)(b->db.format - DB_FORMAT_0_1);
     first_map(&b->facts.partitions, &cluster->members[0], &map);
     kv_batch_add_system(first, view_of_text(KV_RANGES_ROW), view_of_text("1"), false);
     for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
         if (p->group == 0) {
             add_range(first, p);
         } else {
-            error = begin_table(data_dir, p, cluster, first, problem);
+            error = write_state(data_dir, p, cluster, backup_level, first, problem);
         }
     }
     if (error == OK) {
@@ -323,9 +325,13 @@ enum err restore_groups(const struct backup *b, const char *data_dir, const stru
     for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
         error = p->group != 0 ? link_leases(data_dir, p) : OK;
     }
-    for (size_t i = 0;
-         error == OK && cluster->feature_level >= FEATURE_LEVEL_0_3 && i < partition_map_group_count(&map); i++) {
+    for (size_t i = 0; error == OK && b->db.format >= KV_FORMAT_CHECKSUMS && i < partition_map_group_count(&map); i++) {
         error = renew_checksums(data_dir, partition_map_group_at(&map, i)->group);
+    }
+    for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
+        if (p->group != 0 && backup_level < cluster->feature_level) {
+            error = write_state(data_dir, p, cluster, cluster->feature_level, first, problem);
+        }
     }
     partition_map_encode(&map, &encoded);
     kv_batch_add_system(first, view_of_text(KV_MAP_ROW), view_of(encoded.data, encoded.size), false);

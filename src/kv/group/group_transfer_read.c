@@ -167,41 +167,6 @@ static enum err read_sizes(struct kv *kv, struct transfer_step *s, struct result
     return s->last ? OK : error;
 }
 
-/*
- * Finds a key at which to split, as long as a member runs holdfast 0.2. It takes the shortest prefix of the middle key
- * that has a quarter of the keys before it.
- */
-static enum err read_middle(struct kv *kv, uint64_t bytes_max, struct result *result)
-{
-    struct buffer quarter = {0};
-    struct buffer middle = {0};
-    uint64_t file_bytes = 0;
-    uint64_t used_bytes = 0;
-    uint64_t count = 0;
-    kv_reader_sizes(kv->reader, &file_bytes, &used_bytes);
-    if (used_bytes <= bytes_max || kv->transfer.role != TRANSFER_OVER || kv->hurried_number != 0) {
-        return OK;
-    }
-    enum err error = kv_reader_count_all(kv->reader, &count);
-    if (error != OK || count < 2) {
-        return error;
-    }
-    error = kv_reader_key_at(kv->reader, count / 4, &quarter);
-    if (error == OK) {
-        error = kv_reader_key_at(kv->reader, count / 2, &middle);
-    }
-    size_t most = MIN(middle.size, PARTITION_BOUND_MAX);
-    for (size_t size = 1; size <= most && result->kv_count == 0; size++) {
-        struct view at = view_of(middle.data, size);
-        if (view_compare(at, view_of(quarter.data, quarter.size)) > 0) {
-            result_set_message(result, at);
-        }
-    }
-    buffer_free(&quarter);
-    buffer_free(&middle);
-    return error;
-}
-
 enum err group_transfer_read(struct kv *kv, struct view encoded, struct result *result)
 {
     const struct transfer_state *t = &kv->transfer;
@@ -215,9 +180,6 @@ enum err group_transfer_read(struct kv *kv, struct view encoded, struct result *
     }
     if (s.kind == TRANSFER_READ_SIZES) {
         return read_sizes(kv, &s, result);
-    }
-    if (s.kind == TRANSFER_READ_MIDDLE) {
-        return read_middle(kv, s.after, result);
     }
     if (s.id == t->id && s.kind == TRANSFER_READ_ROWS && (t->role == TRANSFER_OFFERS || t->role == TRANSFER_GAVE)) {
         return read_rows(kv, &s, result);

@@ -195,10 +195,5 @@ void bootstrap_configuration(const struct config *config, const struct peer_hell
     }
     choose_voters(config, out);
     out->policy.heal_after_s = config->heal_after_s;
-    out->policy.remove_after_s =
-        out->feature_level >= FEATURE_LEVEL_0_3 ? config->remove_after_s : POLICY_REMOVE_IF_FULL;
-    for (size_t i = 0; out->feature_level < FEATURE_LEVEL_0_3 && i < out->count; i++) {
-        out->members[i].zone[0] = '\0';
-        out->members[i].preference = 0;
-    }
+    out->policy.remove_after_s = config->remove_after_s;
 }

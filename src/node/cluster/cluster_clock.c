@@ -76,7 +76,7 @@ static void take_poll(const struct cluster_clock *c, const struct clock_view *vi
     for (size_t i = 0; i < members->count; i++) {
         const struct member *m = &members->members[i];
         const struct member_clock *known = m->id == view->own_id ? NULL : cluster_clock_find(c, m->id);
-        bool heard = known != NULL || m->id == view->own_id || view->is_old[i];
+        bool heard = known != NULL || m->id == view->own_id;
         if (known != NULL) {
             out->offsets_us[out->count++] = estimate_us(c, known->own);
             if (known->settled) {

@@ -55,9 +55,6 @@ struct cluster_clock {
 struct clock_view {
     const struct configuration *configuration; /* borrowed */
     uint64_t own_id, leader_id;
-    /* For each member, by its place in the configuration: it is connected, but its version is too old to report a
-     * clock. */
-    bool is_old[MEMBERS_MAX];
     int64_t marked_ms; /* the time of the newest mark; 0: there is none */
     uint64_t now_us;
 };

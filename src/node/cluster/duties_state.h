@@ -175,7 +175,6 @@ struct cluster_duties {
     bool map_waits;           /* the cluster shall have partitions, and this node does not know a map yet */
     bool list_ignored;        /* the cluster began without the partitions of the configuration */
     uint64_t peers_lost;      /* as in struct client_state */
-    bool map_delay_logged;
     uint64_t map_missed_us;   /* since then this follower has had a leader and no map */
     uint64_t map_proposed_us; /* when this node last tried to propose the first map; 0: it has not */
 

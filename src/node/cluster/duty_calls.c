@@ -3,8 +3,7 @@
  * duty_calls.c: carries calls and their answers between the client actors of two members (client/forward/forward.h).
  *
  * Each travels as one RAFT_RELAY to group 0, with its tag in total_bytes. The sessions of the relay use that type only
- * inside of batches. Older versions drop such a message, so it is enough that the other member has announced
- * FEATURE_LEVEL_0_4: the cluster need not use that level yet.
+ * inside of batches.
  */
 #include "duties_state.h"
 
@@ -24,16 +23,6 @@ static void deliver(const struct raft_actor *a, struct forwarded_call *m)
     ACTOR_SEND(a->to.clients[at], m);
 }
 
-/* Returns why a call cannot be sent to the member; NULL: it can. */
-static const char *obstacle_of(const struct raft_actor *a, uint64_t member)
-{
-    const struct peer_hello *hello = raft_peers_hello(&a->peers, member);
-    if (hello == NULL) {
-        return "is not connected";
-    }
-    return hello->feature_level < FEATURE_LEVEL_0_4 ? "runs a version before 0.4" : NULL;
-}
-
 void duty_calls_send(struct raft_actor *a, struct forwarded_call *m)
 {
     uint64_t own_id = a->duties->peers.own.member_id;
@@ -42,7 +31,7 @@ void duty_calls_send(struct raft_actor *a, struct forwarded_call *m)
         deliver(a, m);
         return;
     }
-    m->obstacle = obstacle_of(a, m->member);
+    m->obstacle = raft_peers_hello(&a->peers, m->member) == NULL ? "is not connected" : NULL;
     if (m->obstacle != NULL && !m->is_answer) {
         m->is_answer = true;
         bytes_free(&m->content);

@@ -5,8 +5,6 @@
  * An *exchange* has three messages of the type RAFT_CLOCK: a question, an answer that is also a question, and the
  * answer to that. So both nodes learn the other's clock. A node begins one with a member that has connected, and with
  * all members when a clock of its own has jumped. It repeats that every EXCHANGE_EVERY_US.
- *
- * Only members that have announced FEATURE_LEVEL_0_4 get such messages. The cluster need not use that level yet.
  */
 #include "duties_state.h"
 
@@ -72,9 +70,6 @@ static void decide(struct raft_actor *a)
                               .leader_id = a->seen.leader,
                               .marked_ms = a->duties->times.applied_ms,
                               .now_us = a->now_us};
-    for (size_t i = 0; i < view.configuration->count; i++) {
-        view.is_old[i] = raft_peers_is_before(&a->peers, view.configuration->members[i].id, FEATURE_LEVEL_0_4);
-    }
     bool was_settled = d->clock.settled;
     int64_t jump_ms = cluster_clock_decide(&d->clock, &view) / 1000;
     if (!d->clock.settled) {
@@ -156,7 +151,7 @@ static void forget_absent(struct raft_actor *a)
 static bool ask_member(struct raft_actor *a, uint64_t id, bool also_if_known)
 {
     const struct peer_hello *hello = raft_peers_hello(&a->peers, id);
-    if (id == a->own.member_id || hello == NULL || hello->feature_level < FEATURE_LEVEL_0_4) {
+    if (id == a->own.member_id || hello == NULL) {
         return false;
     }
     const struct member_clock *known = cluster_clock_find(&a->duties->clocks.clock, id);

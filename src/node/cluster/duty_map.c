@@ -40,17 +40,6 @@ static void propose(struct raft_actor *a)
     duty_map_propose(a, &map);
 }
 
-/* Logs that the map has to wait, because a member of an older version cannot read it (feature.h). */
-static void log_delay(struct raft_actor *a)
-{
-    struct upgrade_report report;
-    raft_features_report(a, &report);
-    if (!a->duties->map_delay_logged) {
-        a->duties->map_delay_logged = true;
-        log_event(LOG_WARNING, "clients wait until all members know the partitions", "reason=\"%s\"", report.waits_for);
-    }
-}
-
 static void ignore_list(struct raft_actor *a)
 {
     a->duties->map_waits = false;
@@ -86,11 +75,7 @@ void duty_map_flush(struct raft_actor *a, uint64_t now_us)
     if (status.role != RAFT_LEADER || !raft_pilot_settled(a, &status)) {
         return;
     }
-    if (raft_features_possible(a, partition_map_feature_level(a->config.partitions))) {
-        propose(a);
-    } else if (a->duties->map_proposed_us != 0) { /* at first, members may not be connected yet */
-        log_delay(a);
-    }
+    propose(a);
     a->duties->map_proposed_us = now_us;
 }
 

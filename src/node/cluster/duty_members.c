@@ -214,10 +214,6 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     if (error != OK) {
         return error;
     }
-    unsigned level = member_request_feature_level(request);
-    if (!raft_features_possible(a, level)) {
-        return ERR_NOT_AGREED;
-    }
     if (request->action == MEMBER_UPDATE && leaves_quorum_behind(a, request)) {
         return ERR_NOT_ENOUGH_STARTED;
     }
@@ -296,10 +292,6 @@ static bool try_held(struct raft_actor *a, const struct raft_status *status, str
         return true;
     }
     if (raft_peers_hello(&a->peers, status->leader) != NULL) {
-        if (!raft_features_leader_reads(a, status, member_request_feature_level(&w->request))) {
-            raft_members_fail(a, w, ERR_NOT_AGREED);
-            return true;
-        }
         w->state = MEMBER_SENT;
         w->term = status->current_term;
         w->sent_us = now_us;
@@ -394,10 +386,9 @@ static bool has_moved(const struct configuration *c, const struct member *m, con
     return (hello->unlisted || c->count == 1) && hello->peer[0] != '\0' && strcmp(hello->peer, m->peer) != 0;
 }
 
-static bool has_other_zone(const struct configuration *c, const struct member *m, const struct peer_hello *hello)
+static bool has_other_zone(const struct member *m, const struct peer_hello *hello)
 {
-    return c->feature_level >= FEATURE_LEVEL_0_3 &&
-           (strcmp(hello->zone, m->zone) != 0 || hello->preference != m->preference);
+    return strcmp(hello->zone, m->zone) != 0 || hello->preference != m->preference;
 }
 
 /* Each node's config file names its address for clients, its zone and its leader priority, and may name others after a
@@ -414,7 +405,7 @@ static void publish_announced(struct raft_actor *a, const struct raft_status *st
     for (size_t i = 0; i < c->count; i++) {
         const struct peer_hello *hello = raft_actor_hello(a, c->members[i].id);
         bool address = hello != NULL && has_other_address(&c->members[i], hello);
-        bool zone = hello != NULL && has_other_zone(c, &c->members[i], hello);
+        bool zone = hello != NULL && has_other_zone(&c->members[i], hello);
         bool peer = hello != NULL && has_moved(c, &c->members[i], hello);
         if (target == NULL && (address || zone || peer)) {
             target = mem_dup(c, sizeof(*c));

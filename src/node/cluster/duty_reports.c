@@ -89,9 +89,9 @@ static const struct member *find_unheard(const struct raft_actor *a, const struc
 {
     const struct vitals *leader = duty_sickness_vitals(a, a->seen.leader);
     if (leader == NULL) {
-        /* The first ping is still under way, unless the leader is too old to send any. */
+        /* The first ping is still under way. */
         int at = configuration_find(c, a->seen.leader);
-        return at >= 0 && !raft_peers_is_before(&a->peers, a->seen.leader, FEATURE_LEVEL_0_4) ? &c->members[at] : NULL;
+        return at >= 0 ? &c->members[at] : NULL;
     }
     for (size_t i = 0; i < leader->link_count; i++) {
         const struct link_figures *link = &leader->links[i];

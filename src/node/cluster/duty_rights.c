@@ -73,8 +73,5 @@ bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, u
 
 uint64_t duty_rights_told(const struct raft_actor *a)
 {
-    if (raft_settled_configuration(a->core)->feature_level < FEATURE_LEVEL_0_3) {
-        return 0;
-    }
     return a->duties->rights.index > 0 ? a->duties->rights.index : 1;
 }

@@ -184,10 +184,8 @@ static void send_answer(struct raft_actor *a, const struct sequence_answer *answ
                                  .group = answer->group,
                                  .group_term = answer->term,
                                  .revision = (uint64_t)answer->revision,
-                                 .rights_index = duty_rights_told(a)};
-    if (raft_settled_configuration(a->core)->feature_level >= FEATURE_LEVEL_0_4) {
-        reply.others_revision = (uint64_t)answer->others_revision;
-    }
+                                 .rights_index = duty_rights_told(a),
+                                 .others_revision = (uint64_t)answer->others_revision};
     if (answer->member_id != a->own.member_id) {
         raft_peers_send_to(&a->peers, answer->group, &reply);
         return;

@@ -3,9 +3,9 @@
  * duty_sickness.c: measures this node's links and disk, lets the rule of sickness.h judge the node, and tells the rest
  * of the node which members have stepped aside.
  *
- * At each *tick* the node pings all members that understand FEATURE_LEVEL_0_4. Pings and their answers carry the
- * vitals. Ticks are rare, so that an idle node sleeps. They are frequent while a link in the cluster delays round
- * trips, because only many of them show a share of loss. How late a tick comes shows how busy this node is.
+ * At each *tick* the node pings all members. Pings and their answers carry the vitals. Ticks are rare, so that an idle
+ * node sleeps. They are frequent while a link in the cluster delays round trips, because only many of them show a share
+ * of loss. How late a tick comes shows how busy this node is.
  *
  * The writes of the log measure the disk. While a disk is thought to be slow, idle nodes write once a second for that.
  */
@@ -87,11 +87,6 @@ static void follow_members(struct raft_actor *a, const struct configuration *c)
     ASSERT(d->count <= MEMBERS_MAX);
 }
 
-static bool is_old(const struct raft_actor *a, uint64_t id)
-{
-    return raft_peers_is_before(&a->peers, id, FEATURE_LEVEL_0_4);
-}
-
 /* The member's vitals, unless they are too old to judge by. */
 static const struct vitals *recent_vitals(const struct raft_actor *a, const struct pinged_member *m)
 {
@@ -117,10 +112,6 @@ static void send_ping(struct raft_actor *a, const struct pinged_member *m, bool 
  * other nodes may need seconds to notice that it has failed, and until then this node would seem to be cut off. */
 static void ask(struct raft_actor *a, struct pinged_member *m)
 {
-    if (is_old(a, m->id)) {
-        *m = (struct pinged_member){.id = m->id};
-        return;
-    }
     link_meter_asked(&m->meter, a->now_us);
     if (raft_peers_hello(&a->peers, m->id) != NULL) {
         send_ping(a, m, false, a->now_us);
@@ -144,7 +135,7 @@ void duty_sickness_received(struct raft_actor *a, const struct raft_message *mes
     link_meter_count_bytes(&m->meter, message->total_bytes, a->now_us);
     if (ping.is_answer) {
         link_meter_answered(&m->meter, ping.asked_us, late_us(a), a->now_us);
-    } else if (!is_old(a, m->id)) {
+    } else {
         send_ping(a, m, true, ping.asked_us);
     }
 }
@@ -177,11 +168,9 @@ static void measure(struct raft_actor *a, const struct raft_status *status)
     own->free_bytes = a->duties->space.free_bytes;
     own->link_count = 0;
     for (const struct pinged_member *m = d->members; m < d->members + d->count; m++) {
-        if (!is_old(a, m->id)) {
-            struct link_figures *link = &own->links[own->link_count++];
-            *link = link_meter_read(&m->meter, late_us(a), silence_us(a), a->now_us);
-            link->id = m->id;
-        }
+        struct link_figures *link = &own->links[own->link_count++];
+        *link = link_meter_read(&m->meter, late_us(a), silence_us(a), a->now_us);
+        link->id = m->id;
     }
 }
 
@@ -207,7 +196,6 @@ static void make_view(const struct raft_actor *a, const struct raft_status *stat
     for (size_t i = 0; i < c->count; i++) {
         const struct pinged_member *m = find(d, c->members[i].id);
         view->vitals[i] = m != NULL ? recent_vitals(a, m) : &d->own;
-        view->is_old[i] = is_old(a, c->members[i].id);
         if (m == NULL) {
             view->own = i;
         }

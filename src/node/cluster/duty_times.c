@@ -3,11 +3,8 @@
  * duty_times.c: the leader of group 0 gives revisions a time of day (src/kv/times.h). It appends a mark as soon as the
  * cluster has a revision without one, but at most one in MARK_INTERVAL_US. So an idle cluster gets no marks.
  *
- * Marks are appended only when the cluster uses their feature level already. Otherwise the first one would raise the
- * level, and no member could go back to the older version.
- *
- * The time is that of the cluster's clock (cluster_clock.h). From FEATURE_LEVEL_0_4 on, a mark also says whether that
- * clock has jumped since the mark before. Every node keeps count of the jumps, because it may lead next.
+ * The time is that of the cluster's clock (cluster_clock.h). A mark also says whether that clock has jumped since the
+ * mark before. Every node keeps count of the jumps, because it may lead next.
  */
 #include "duties_state.h"
 
@@ -73,7 +70,7 @@ static int64_t present_revision(const struct raft_actor *a)
 /* Whether this node may append marks. A new leader first applies those that its log has already. */
 static bool may_mark(const struct raft_status *status, struct duty_times *t)
 {
-    if (status->role != RAFT_LEADER || status->feature_level < FEATURE_LEVEL_0_3) {
+    if (status->role != RAFT_LEADER) {
         return false;
     }
     if (t->term != status->current_term) {
@@ -101,11 +98,11 @@ void duty_times_flush(struct raft_actor *a, uint64_t now_us)
     if (!may_mark(&status, t)) {
         return;
     }
-    struct command mark = {.op = COMMAND_TIME, .revision = revision, .time_ms = duties_clock_ms(a)};
-    if (status.feature_level >= FEATURE_LEVEL_0_4) {
-        mark.flags = COMMAND_FORM_0_4 | jump_flag(t);
-        mark.cluster_time_us = status.cluster_time_us;
-    }
+    const struct command mark = {.op = COMMAND_TIME,
+                                 .flags = COMMAND_FORM_0_4 | jump_flag(t),
+                                 .revision = revision,
+                                 .time_ms = duties_clock_ms(a),
+                                 .cluster_time_us = status.cluster_time_us};
     t->next_us = now_us + MARK_INTERVAL_US;
     t->waits = raft_proposals_append_own(a, &mark, now_us) != OK;
     if (!t->waits) {

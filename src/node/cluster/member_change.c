@@ -174,10 +174,8 @@ static enum err admit(const struct pilot_view *view, const struct member_request
     for (size_t i = 0; i < c->declared_count; i++) {
         if (strcmp(c->declared[i].peer, request->peer) == 0) {
             m->added_as = c->declared[i].id;
-            if (c->feature_level >= FEATURE_LEVEL_0_3) { /* rule 6 */
-                m->joined_as = request->id;
-                m->id = m->added_as;
-            }
+            m->joined_as = request->id; /* rule 6 */
+            m->id = m->added_as;
             drop_declared(c, i);
             break;
         }
@@ -333,9 +331,9 @@ static enum err change(const struct pilot_view *view, const struct member_reques
 enum err member_change(const struct pilot_view *view, const struct member_request *request, struct configuration *out)
 {
     struct configuration *c = mem_dup(view->configuration, sizeof(*c));
+    c->feature_level = MAX(c->feature_level, (unsigned)FEATURE_LEVEL_OLDEST); /* a lower one has fewer fields */
     enum err error = change(view, request, c);
     if (error == OK) {
-        c->feature_level = MAX(c->feature_level, member_request_feature_level(request)); /* one entry changes both */
         *out = *c;
     }
     mem_free(c);
@@ -354,25 +352,6 @@ enum {
     REQUEST_UNDO = 64,
     REQUEST_SET_REMOVE = 128, /* the request ends with remove_after_s */
 };
-
-unsigned member_request_feature_level(const struct member_request *request)
-{
-    switch (request->action) {
-    case MEMBER_ADMIT:
-    case MEMBER_ADD:
-    case MEMBER_REMOVE:
-    case MEMBER_UPDATE:
-    case MEMBER_PROMOTE:
-    case MEMBER_REPLACE:
-    case MEMBER_TRANSFER:
-        break;
-    case MEMBER_POLICY:
-        return request->set_remove_after_s ? FEATURE_LEVEL_0_3 : FEATURE_LEVEL_0_1;
-    case MEMBER_DRAIN:
-        return FEATURE_LEVEL_0_2;
-    }
-    return FEATURE_LEVEL_0_1;
-}
 
 void member_request_encode(const struct member_request *request, struct buffer *out)
 {

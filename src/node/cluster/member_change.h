@@ -42,9 +42,6 @@ MUST_USE enum err member_change(const struct pilot_view *view, const struct memb
 /* Index in members of a member with this id, or one that was declared under it; -1: none. */
 int member_change_find(const struct configuration *c, uint64_t id);
 
-/* The feature level that the leader needs to carry out the request (feature.h). An older leader drops a request that it
- * cannot read. */
-unsigned member_request_feature_level(const struct member_request *request);
 void member_request_encode(const struct member_request *request, struct buffer *out);
 MUST_USE enum err member_request_decode(struct view in, struct member_request *out);
 

@@ -88,11 +88,6 @@ static bool talks_to(const struct raft_actor *a, uint64_t member)
                                           configuration_find(raft_configuration(a->core), member) >= 0);
 }
 
-static bool understands(const struct peer_hello *hello)
-{
-    return hello != NULL && hello->feature_level >= FEATURE_LEVEL_0_3;
-}
-
 static void send_report(struct raft_actor *a, uint64_t member)
 {
     const struct raft_checks *c = &a->checks;
@@ -120,8 +115,7 @@ static void send_reports(struct raft_actor *a, bool all)
     for (const struct heard_peer *p = a->peers.heard; p < a->peers.heard + a->peers.count; p++) {
         uint64_t member = p->hello.member_id;
         const struct check_report *theirs = p->heard ? raft_checks_report_of(&a->checks, member) : NULL;
-        if (p->heard && (all || (theirs != NULL && theirs->copy_wanted != 0)) && talks_to(a, member) &&
-            understands(&p->hello)) {
+        if (p->heard && (all || (theirs != NULL && theirs->copy_wanted != 0)) && talks_to(a, member)) {
             send_report(a, member);
         }
     }
@@ -258,7 +252,7 @@ static bool round_waits(const struct raft_actor *a)
     bool waits = !c->own.hashed;
     for (const struct member *m = members->members; m < members->members + members->count; m++) {
         const struct check_report *r = raft_checks_report_of(c, m->id);
-        waits = waits || (r != NULL && understands(raft_actor_hello(a, m->id)) && r->condition != CONDITION_STUCK &&
+        waits = waits || (r != NULL && raft_actor_hello(a, m->id) != NULL && r->condition != CONDITION_STUCK &&
                           (!r->hashed || hash_round_is_later(c->own.round, r->round)));
     }
     return c->own.round.number != 0 && waits;

@@ -6,8 +6,7 @@
  *   raft_repair.c   a replica without a table fetches a copy from another member; that member sends it
  *
  * A report goes to each member once in an election timeout if something has changed, and otherwise every tenth time. A
- * sound replica sets no timer for that, because heartbeats wake the actor often enough. Nodes before FEATURE_LEVEL_0_3
- * get no reports.
+ * sound replica sets no timer for that, because heartbeats wake the actor often enough.
  */
 #ifndef HOLDFAST_RAFT_CHECKS_H
 #define HOLDFAST_RAFT_CHECKS_H

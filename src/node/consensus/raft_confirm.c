@@ -31,9 +31,9 @@ void raft_confirm_init(struct raft_actor *a)
     c->asked = c->done = random_next(&a->random_state) >> 1 >> COUNTER_BITS << COUNTER_BITS;
 }
 
-uint64_t raft_confirm_vouch(const struct raft_actor *a, const struct raft_status *status)
+uint64_t raft_confirm_vouch(const struct raft_actor *a)
 {
-    return a->revisions.on && status->feature_level >= FEATURE_LEVEL_0_4 ? a->peers.view.term : 0;
+    return a->revisions.on ? a->peers.view.term : 0;
 }
 
 bool raft_confirm_is_vouched(const struct raft_actor *a, const struct raft_message *m)

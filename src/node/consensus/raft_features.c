@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raft_features.c: the leader raises the feature level (feature.h) when every member has announced that it understands
  * a higher one. It does so at once if a request needs the level. Otherwise it waits for a while, in which members can
- * still go back to the earlier version. */
+ * still go back to the earlier version. A level below FEATURE_LEVEL_OLDEST is raised at once. */
 #include "raft_state.h"
 
 #include "feature_gate.h"
@@ -12,7 +12,7 @@
 static struct feature_decision decide(const struct raft_actor *a)
 {
     const struct configuration *c = raft_configuration(a->core);
-    struct feature_view view = {.in_use = c->feature_level, .count = c->count};
+    struct feature_view view = {.in_use = MAX(c->feature_level, (unsigned)FEATURE_LEVEL_OLDEST), .count = c->count};
     for (size_t i = 0; i < c->count; i++) {
         const struct peer_hello *hello = raft_actor_hello(a, c->members[i].id);
         view.members[i] = (struct feature_member){
@@ -25,7 +25,7 @@ bool raft_features_possible(const struct raft_actor *a, unsigned level)
 {
     /* A data group may follow group 0 at once, also while one of its members is down. */
     bool cluster_uses = a->to.group != GROUP_DEFAULT && level <= a->peers.configuration.feature_level;
-    return cluster_uses || level <= raft_configuration(a->core)->feature_level || level <= decide(a).level;
+    return level <= FEATURE_LEVEL_OLDEST || cluster_uses || level <= decide(a).level;
 }
 
 enum err raft_features_raise(struct raft_actor *a, unsigned level, uint64_t now_us)
@@ -64,8 +64,9 @@ void raft_features_look(struct raft_actor *a, uint64_t now_us)
     if (a->upgraded_since_us == 0) {
         a->upgraded_since_us = now_us;
     }
-    if (now_us - a->upgraded_since_us >= wait_us(a) && !c->policy.paused && raft_pilot_settled(a, &status)) {
-        enum err error = raft_features_raise(a, level, now_us);
+    bool is_due = now_us - a->upgraded_since_us >= wait_us(a) && !c->policy.paused;
+    if (raft_pilot_settled(a, &status)) {
+        enum err error = raft_features_raise(a, is_due ? level : FEATURE_LEVEL_OLDEST, now_us);
         UNUSED(error); /* not possible now; the next look tries again */
     }
 }
@@ -73,16 +74,15 @@ void raft_features_look(struct raft_actor *a, uint64_t now_us)
 bool raft_features_leader_reads(const struct raft_actor *a, const struct raft_status *status, unsigned level)
 {
     const struct peer_hello *hello = raft_actor_hello(a, status->leader);
-    return level == 0 || (hello != NULL && level <= hello->feature_level);
+    return level <= FEATURE_LEVEL_OLDEST || (hello != NULL && level <= hello->feature_level);
 }
 
 /* ---- for the operator ------------------------------------------------------------------------------------------- */
 
 static void add_release(struct upgrade_report *out, uint64_t id, const struct peer_hello *hello)
 {
-    const char *release = hello->release[0] != '\0' ? hello->release : feature_level_release(hello->feature_level);
     out->members[out->member_count].id = id;
-    (void)snprintf(out->members[out->member_count].release, sizeof(out->members[0].release), "%s", release);
+    (void)snprintf(out->members[out->member_count].release, sizeof(out->members[0].release), "%s", hello->release);
     out->member_count++;
 }
 

@@ -71,12 +71,6 @@ struct member_view raft_peers_view_of(const struct raft_peers *p, uint64_t membe
     return (struct member_view){0};
 }
 
-bool raft_peers_is_before(const struct raft_peers *p, uint64_t member_id, unsigned level)
-{
-    const struct peer_hello *hello = raft_peers_hello(p, member_id);
-    return hello != NULL && hello->feature_level < level;
-}
-
 bool raft_peers_is_degraded(const struct raft_peers *p, uint64_t member_id)
 {
     return standing_is_aside((enum standing)standings_find(&p->standings, member_id).standing);

@@ -40,8 +40,6 @@ const struct peer_hello *raft_peers_hello(const struct raft_peers *p, uint64_t m
 uint64_t raft_peers_connected_since_us(const struct raft_peers *p, uint64_t member_id);
 /* The member in p->view. One that is not there has only zeros. */
 struct member_view raft_peers_view_of(const struct raft_peers *p, uint64_t member_id);
-/* Whether the member is connected, and does not understand this feature level. */
-bool raft_peers_is_before(const struct raft_peers *p, uint64_t member_id, unsigned level);
 /* Whether the member has stepped aside (sickness.h). */
 bool raft_peers_is_degraded(const struct raft_peers *p, uint64_t member_id);
 /* Takes what the message owns. Without a connection the message is dropped, because Raft sends again what is not

@@ -41,7 +41,6 @@ static void view_member(const struct raft_actor *a, uint64_t id, uint64_t now_us
         out->steady_us = now_us - a->pilot.led_since_us;
         return;
     }
-    out->is_old = raft_peers_is_before(&a->peers, id, FEATURE_LEVEL_0_4);
     struct raft_progress progress;
     uint64_t heard_us = a->pilot.led_since_us;
     if (raft_progress_of(a->core, id, &progress)) {

@@ -181,7 +181,7 @@ void raft_proposals_flush(struct raft_actor *a, uint64_t now_us)
                                            .from = a->own.member_id,
                                            .to = status.leader,
                                            .term = status.current_term,
-                                           .sequencer_term = raft_confirm_vouch(a, &status),
+                                           .sequencer_term = raft_confirm_vouch(a),
                                            .entries = block};
             raft_actor_send(a, &forward);
         }

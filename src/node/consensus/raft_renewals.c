@@ -194,8 +194,7 @@ void raft_renewals_ask(struct raft_actor *a, const struct read_request *request)
     struct lease_question *q = mem_zalloc(sizeof(*q));
     q->term = status.current_term;
     id_map_add(&a->renewals.questions, request->request_id, q);
-    if (!raft_features_leader_reads(a, &status, FEATURE_LEVEL_0_3)) {
-        q->answered = raft_actor_hello(a, status.leader) != NULL; /* an older leader notes no renewals */
+    if (raft_actor_hello(a, status.leader) == NULL) {
         return;
     }
     struct buffer ids = {0};

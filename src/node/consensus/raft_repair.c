@@ -25,10 +25,9 @@
 static void log_stuck(const struct raft_actor *a, uint64_t now_us)
 {
     const struct raft_checks *c = &a->checks;
-    const char *reason = "no member with holdfast 0.3 or later has an intact copy";
-    const char *next =
-        "start or upgrade another member of the group; if none has an intact copy, restore a backup with "
-        "'holdfastctl snapshot restore', or save the intact keys with 'holdfastctl snapshot salvage'";
+    const char *reason = "no member has an intact copy";
+    const char *next = "start another member of the group; if none has an intact copy, restore a backup with "
+                       "'holdfastctl snapshot restore', or save the intact keys with 'holdfastctl snapshot salvage'";
     if (c->repair.allowed_at_us == UINT64_MAX) {
         reason = "store.repairs_per_day is 0";
         next = "check the disk and the memory; then raise that limit, and restart the node";

@@ -485,7 +485,7 @@ static void ask_leader(struct raft_actor *a, const struct raft_status *status, u
                                         .from = a->own.member_id,
                                         .to = status->leader,
                                         .term = status->current_term,
-                                        .sequencer_term = raft_confirm_vouch(a, status),
+                                        .sequencer_term = raft_confirm_vouch(a),
                                         .granted = !status->voting_suspended,
                                         .read_id = number};
         raft_actor_send(a, &question);

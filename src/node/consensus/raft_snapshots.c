@@ -51,28 +51,19 @@ static uint64_t current_term(const struct raft_snapshots *s)
 
 /* ---- sending ---------------------------------------------------------------------------------------- */
 
-/* Version 0.5 has no feature level of its own, but it is the first whose handshake has `vouches`. */
-static bool is_since_0_5(const struct raft_snapshots *s, uint64_t member)
-{
-    const struct peer_hello *hello = raft_peers_hello(s->peers, member);
-    return hello != NULL && hello->vouches && s->actor->own.vouches;
-}
-
 static bool needs_leadership(const struct snapshot_send *send)
 {
-    return !send->repairs && !(send->ready && send->is_since_0_5);
+    return !send->repairs && !send->ready;
 }
 
 static void request_snapshot(struct raft_snapshots *s, struct snapshot_send *send)
 {
     send->requested = true;
-    send->is_since_0_5 = is_since_0_5(s, send->member);
     raft_catch_up_on_request(s->actor, send->member);
     struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
     m->group = s->to->group;
     m->snapshot = true;
     m->member = send->member;
-    m->is_page_sum = send->is_since_0_5;
     ACTOR_SEND(s->to->apply, m);
 }
 
@@ -265,7 +256,7 @@ void raft_snapshots_send_chunk(struct raft_snapshots *s, struct snapshot_chunk *
                                    .chunk_checksum = checksum64(bytes_view(&m->content)),
                                    .chunk = m->content,
                                    .any_sender = !needs_leadership(send),
-                                   .is_page_sum = m->is_page_sum,
+                                   .is_page_sum = true,
                                    .done = m->done};
     m->content = (struct bytes){0};
     raft_peers_send(s->peers, &message);
@@ -320,9 +311,7 @@ void raft_snapshots_take_reply(struct raft_snapshots *s, const struct raft_messa
 void raft_snapshots_peer_up(struct raft_snapshots *s, uint64_t member)
 {
     struct snapshot_send *send = member != 0 ? send_find(s, member) : NULL;
-    if (send != NULL && send->is_since_0_5 && !is_since_0_5(s, member)) { /* it was downgraded */
-        raft_snapshots_give_up(s, member, CATCH_UP_REJECTED);
-    } else if (send != NULL && send->ready) {
+    if (send != NULL && send->ready) {
         send_on(s, send, true);
     }
 }
@@ -383,13 +372,13 @@ void raft_snapshots_take_chunk(struct raft_snapshots *s, const struct raft_messa
     raft_status(s->core, &status);
     bool of_leader = message->term == status.current_term && message->from == status.leader;
     bool has_other_source = s->source != 0 && s->source != message->from && !status.lacks_table;
-    if (!of_leader && (!message->any_sender || has_other_source)) {
+    /* Holdfast 0.5 chooses another digest if it begins while it is not connected. It starts over after a rejection. */
+    if (!message->is_page_sum || (!of_leader && (!message->any_sender || has_other_source))) {
         reply(s, message->from, message->last_included_index, message->last_included_term, 0, false, false);
         return;
     }
-    bool is_old_repair = message->any_sender && !message->is_page_sum;
     bool needed = status.lacks_table ? message->last_included_index + 1 >= status.first_log_index
-                                     : message->last_included_index > status.commit_index && !is_old_repair;
+                                     : message->last_included_index > status.commit_index;
     if (!needed) { /* trap 47: answer that it is done */
         reply(s, message->from, message->last_included_index, message->last_included_term, message->offset, true, true);
         return;
@@ -408,7 +397,6 @@ void raft_snapshots_take_chunk(struct raft_snapshots *s, const struct raft_messa
     m->total_bytes = message->total_bytes;
     /* A new replica of a partition must not make its node short of space, because then the cluster refuses writes. */
     m->keep_free_bytes = status.commit_index == 0 && !status.lacks_table ? s->low_space_bytes : 0;
-    m->is_page_sum = message->is_page_sum;
     m->repairs_per_day = raft_repair_may_empty(s->actor, message->from) ? s->actor->config.store.repairs_per_day : 0;
     m->done = message->done;
     m->content = *chunk;

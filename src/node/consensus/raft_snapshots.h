@@ -34,11 +34,10 @@
 struct raft_actor;
 
 struct snapshot_send {
-    uint64_t member;   /* 0: free */
-    bool repairs;      /* the member has asked for it, and the core does not know of it */
-    bool requested;    /* from the snapshot actor. Until then it waits for raft_catch_up_may_send */
-    bool ready;        /* the snapshot exists and is still needed, so its chunks are sent */
-    bool is_since_0_5; /* the member has version 0.5 or later: it takes a page sum, and chunks of a former leader */
+    uint64_t member; /* 0: free */
+    bool repairs;    /* the member has asked for it, and the core does not know of it */
+    bool requested;  /* from the snapshot actor. Until then it waits for raft_catch_up_may_send */
+    bool ready;      /* the snapshot exists and is still needed, so its chunks are sent */
     uint64_t index, term, total_bytes;
     uint64_t acknowledged;   /* bytes that the member has written */
     uint64_t verified_bytes; /* as of the last empty chunk; 0: the verification delays nothing */

@@ -300,7 +300,7 @@ void raft_reads_begin_again(struct raft_actor *a, uint64_t now_us);
 
 void raft_confirm_init(struct raft_actor *a);
 /* The sequencer_term for a message that passes requests on to the leader. */
-uint64_t raft_confirm_vouch(const struct raft_actor *a, const struct raft_status *status);
+uint64_t raft_confirm_vouch(const struct raft_actor *a);
 /* Whether the requests of this message are confirmed without a round. NULL: those of this node. */
 bool raft_confirm_is_vouched(const struct raft_actor *a, const struct raft_message *m);
 /* Only on the sequencer's node. Returns the number of the round that will confirm a request that begins to wait now. */

@@ -34,9 +34,6 @@ enum item_kind { ITEM_MESSAGE = 1, ITEM_REPORT = 2, ITEM_ROOM = 3 };
 
 struct destination {
     uint64_t member_id; /* 0: not connected */
-    /* The node runs holdfast 0.2, which only spreads leaders. If leaders were gathered on one node (placement_spread),
-     * it would hand them back again and again. */
-    bool only_spreads;
     struct buffer batch;
 };
 
@@ -301,11 +298,7 @@ static void take_own_room(struct batcher *a, const struct raft_space *m)
 static void spread(const struct batcher *a, uint64_t now_us)
 {
     uint64_t leaders[GROUPS_MAX];
-    bool gathers = true;
-    for (size_t i = 0; i < a->destination_count; i++) {
-        gathers = gathers && !(a->destinations[i].member_id != 0 && a->destinations[i].only_spreads);
-    }
-    placement_spread(a->reports, a->reports_count, gathers, leaders);
+    placement_spread(a->reports, a->reports_count, leaders);
     for (size_t i = 0; i < a->reports_count; i++) {
         const struct group_actors *own = client_groups_find(a->groups, a->reports[i].group);
         if (own != NULL && a->reports[i].leader == a->member_id && leaders[i] != a->member_id) {
@@ -330,12 +323,9 @@ static void read_report(struct batcher *a, uint64_t from, uint32_t group, struct
         r.ids[i] = reader_u64(&in);
         r.flags[i] = reader_u8(&in);
     }
-    uint32_t decider = group;
-    if (in.size > 0) { /* holdfast 0.2 sends no more */
-        decider = reader_u32(&in);
-        r.size_bytes = reader_u64(&in);
-        r.writes_per_second = reader_u64(&in);
-    }
+    uint32_t decider = reader_u32(&in);
+    r.size_bytes = reader_u64(&in);
+    r.writes_per_second = reader_u64(&in);
     if (in.failed || r.count > MEMBERS_MAX) {
         return;
     }
@@ -432,7 +422,6 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case IN_PEER_UP: {
         const struct raft_peer_up *up = (const struct raft_peer_up *)m;
         set_destination(a, up->peer_index, up->hello.member_id);
-        a->destinations[up->peer_index].only_spreads = up->hello.feature_level < FEATURE_LEVEL_0_3;
         actor_send_base(a->links->relay, &m);
         break;
     }

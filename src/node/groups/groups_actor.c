@@ -244,7 +244,7 @@ static struct configuration *first_configuration(const struct groups_actor *a, c
 {
     struct configuration *c = mem_zalloc(sizeof(*c));
     c->cluster_id = a->own.cluster_id;
-    c->feature_level = FEATURE_LEVEL_PARTITIONS;
+    c->feature_level = p->first_level != 0 ? p->first_level : FEATURE_LEVEL_PARTITIONS;
     for (size_t i = 0; i < p->founder_count; i++) {
         struct member *m = &c->members[c->count++];
         m->id = p->founders[i];

@@ -188,14 +188,10 @@ static void on_retry(void *self, struct deadline *d)
     ask_watermarks(self, CONTAINER_OF(d, struct multi_export, retry));
 }
 
-/* A relay server of holdfast 0.4 takes the request for that of a copy. It answers with ERR_MOVED, or with a chunk of
- * its file. */
 static void on_chunk(struct multi_actor *a, struct hash_part *p, struct client_snapshot *m)
 {
     struct multi_export *h = p->hash;
-    if (m->error == ERR_MOVED || (m->error == OK && m->hash.revision != h->request->hash_revision)) {
-        conclude(a, h, ERR_NOT_AGREED);
-    } else if (m->error == ERR_NOT_AGREED && h->waiting > 0) {
+    if (m->error == ERR_NOT_AGREED && h->waiting > 0) {
         await_checksums(a, h);
     } else if (m->error != OK) {
         conclude(a, h, m->error);

@@ -97,7 +97,6 @@ static bool is_settled(const struct multi_actor *a, const struct multi_part *p, 
 static void part_begin(struct multi_actor *a, struct multi_part *p, const struct group_actors *group)
 {
     struct watch_create *m = MSG_NEW(struct watch_create, WATCH_CREATE, release_watch_create);
-    bool understood = group->link == 0 || (a->state != NULL && a->state->feature_level >= FEATURE_LEVEL_0_3);
     p->number = PART_NUMBER(p->feed->client, ++a->requester.counter);
     p->query = watermark_query(a, group->group);
     p->watch = group->watch;
@@ -110,7 +109,7 @@ static void part_begin(struct multi_actor *a, struct multi_part *p, const struct
     m->key = bytes_copy(bytes_view(&p->key));
     m->range_end = bytes_copy(bytes_view(&p->range_end));
     m->start_revision = p->through + 1;
-    m->resumes = p->resumes && understood;
+    m->resumes = p->resumes;
     m->options = p->feed->range.options;
     ACTOR_SEND(group->watch, m);
 }

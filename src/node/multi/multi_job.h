@@ -59,8 +59,7 @@ void multi_job_propose(struct multi_job *job, uint32_t group, const struct comma
 void multi_job_read(struct multi_job *job, uint32_t group, const struct query *query, uint64_t until_us,
                     multi_job_fn *then);
 /* Asks the replica that this node reads the group from to scan its kv.db. Rows that a damaged page hides would be
- * missing for good in another group or a backup. `then` gets ERR_OVERLOAD while the scan runs; ask again. Call it only
- * if the cluster uses FEATURE_LEVEL_0_3 or higher. */
+ * missing for good in another group or a backup. `then` gets ERR_OVERLOAD while the scan runs; ask again. */
 void multi_job_scan(struct multi_actor *a, struct multi_job *job, uint32_t group, multi_job_fn *then);
 /* Proposes the next version of the map, which is freed. */
 void multi_job_propose_map(struct multi_actor *a, struct multi_job *job, struct partition_map *next,

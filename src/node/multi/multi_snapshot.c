@@ -148,6 +148,5 @@ void multi_snapshot_begin(struct multi_actor *a, uint64_t number)
     b->number = number;
     b->until_us = multi_timeout_us(a);
     id_map_add(&a->snapshots, number, b);
-    bool scans = routes_have_map(&a->routes) && a->state != NULL && a->state->feature_level >= FEATURE_LEVEL_0_3;
-    (scans ? scan : read_all)(a, b, OK);
+    (routes_have_map(&a->routes) ? scan : read_all)(a, b, OK);
 }

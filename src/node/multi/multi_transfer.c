@@ -242,7 +242,7 @@ static void copy(struct multi_actor *a, struct multi_transfer *t, const struct p
         read_step(a, t, plan->source, TRANSFER_READ_RECEIPTS, t->receipts_copied);
     } else if (t->caught_up || a->now_us - t->since_us >= TRANSFER_PROGRESS_US) {
         report(a, t, t->caught_up);
-    } else if (!t->scanned && a->state->feature_level >= FEATURE_LEVEL_0_3) {
+    } else if (!t->scanned) {
         multi_job_scan(a, &t->job, plan->source, take_scanned);
     } else {
         read_step(a, t, plan->source, TRANSFER_READ_ROWS, t->target.imported);
@@ -337,7 +337,6 @@ static void work(struct multi_actor *a, void *job, enum err error)
     if (a->routes.map->version < t->proposed_version) {
         multi_job_wait(a, &t->job, MULTI_JOB_PAUSE_US, work);
     } else if (plan->phase == TRANSFER_COPYING && a->state->low_space) {
-        /* A voter of holdfast 0.2 reports that it is short of space, but not how much room it has. */
         give_up(a, t, "unknown");
     } else if (plan->phase == TRANSFER_CLEANING || plan->phase == TRANSFER_CANCELLING) {
         conclude(a, t, plan);

@@ -80,16 +80,6 @@ static bool split(struct multi_actor *a, struct upkeep *u, const struct partitio
     return true;
 }
 
-static void take_middle(struct multi_actor *a, void *job, enum err error)
-{
-    struct upkeep *u = job;
-    const struct partition *old = partition_map_of_group(a->routes.map, u->measured);
-    if (error != OK || u->job.result->kv_count == 0 || old == NULL ||
-        !split(a, u, old, result_message(u->job.result))) {
-        rest(a, u, OK);
-    }
-}
-
 static multi_job_fn take_sizes;
 
 static void ask_sizes(struct multi_actor *a, struct upkeep *u)
@@ -124,7 +114,6 @@ static void take_sizes(struct multi_actor *a, void *job, enum err error)
 static void measure(struct multi_actor *a, struct upkeep *u)
 {
     const struct partition_map *map = a->routes.map;
-    struct buffer body = {0};
     u->measured = multi_group_after(a, u->measured);
     u->measured_us = a->now_us;
     if (a->config.kv.split_bytes == 0 || map->transfer.phase != TRANSFER_NONE ||
@@ -134,15 +123,7 @@ static void measure(struct multi_actor *a, struct upkeep *u)
         rest(a, u, OK);
         return;
     }
-    if (a->state->feature_level >= FEATURE_LEVEL_0_3) {
-        ask_sizes(a, u);
-        return;
-    }
-    transfer_step_encode(&(struct transfer_step){.kind = TRANSFER_READ_MIDDLE, .after = a->config.kv.split_bytes},
-                         &body);
-    const struct query q = {.kind = QUERY_TRANSFER, .body = view_of(body.data, body.size)};
-    multi_job_read(&u->job, u->measured, &q, multi_timeout_us(a), take_middle);
-    buffer_free(&body);
+    ask_sizes(a, u);
 }
 
 static void compact_next(struct multi_actor *a, void *job, enum err error)

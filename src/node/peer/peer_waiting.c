@@ -33,9 +33,9 @@ static void drop(struct peer *p, size_t at)
     }
 }
 
-static void vouch_on(const struct peer *p, struct tls *tls, int fd, const struct peer_hello *hello)
+static void vouch_on(const struct peer *p, struct tls *tls, int fd)
 {
-    if (!hello->vouches || p->out.call_id == 0) {
+    if (p->out.call_id == 0) {
         return;
     }
     struct buffer frame = {0};
@@ -51,11 +51,11 @@ static void vouch_on(const struct peer *p, struct tls *tls, int fd, const struct
 void peer_waiting_vouch(const struct peer *p)
 {
     if (p->in.fd >= 0) {
-        vouch_on(p, p->in.tls, p->in.fd, &p->in.hello);
+        vouch_on(p, p->in.tls, p->in.fd);
     }
     for (size_t i = 0; i < CALLERS_MAX; i++) {
         if (p->waiting[i] != NULL) {
-            vouch_on(p, p->waiting[i]->tls, p->waiting[i]->fd, &p->waiting[i]->hello);
+            vouch_on(p, p->waiting[i]->tls, p->waiting[i]->fd);
         }
     }
 }
@@ -172,7 +172,7 @@ uint64_t peer_waiting_review(struct peer *p, uint64_t now_us)
 void peer_waiting_add(struct peer *p, struct peer_socket *m, uint64_t now_us)
 {
     socket_tune_peer(m->fd, (uint32_t)(p->stall_us / PEER_US_PER_MS));
-    vouch_on(p, m->tls, m->fd, &m->hello);
+    vouch_on(p, m->tls, m->fd);
     if (!m->hello.rejected_as_clone) {
         peer_outbound_hurry(p, m->hello.boot_id, now_us);
     }

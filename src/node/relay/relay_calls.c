@@ -117,8 +117,8 @@ static bool is_export(const struct msg *m)
     return m->kind == APPLY_SNAPSHOT && snapshot_request_is_export((const struct snapshot_request *)m);
 }
 
-/* Rejects a request whose group is not here, and takes it. For an export, ERR_MOVED would mean that the relay server
- * runs holdfast 0.4 (multi_export.c). */
+/* Rejects a request whose group is not here, and takes it. An export gets another error, because holdfast 0.5 takes
+ * ERR_MOVED to mean that no node can export. */
 static void refuse_without_group(const struct relay_actor *a, struct msg *m)
 {
     retired_refuse(a->links, m, is_export(m) ? ERR_LEADER_CHANGED : ERR_MOVED);

@@ -38,8 +38,7 @@ static uint64_t number(struct codec *c, uint64_t value)
 
 #define FIELD(c, field) ((field) = (__typeof__(field))number((c), (uint64_t)(field)))
 
-/* Codes the last field of a message, which holdfast 0.2 does not know. It is left out if it is 0. Any other value needs
- * FEATURE_LEVEL_0_3. */
+/* Codes the last field of a message, which is left out if it is 0. */
 static uint64_t last_number(struct codec *c, uint64_t value)
 {
     bool is_present = c->out != NULL ? value != 0 : c->in.size > 0;
@@ -175,7 +174,7 @@ static void code_read(struct codec *c, struct msg *base)
     FIELD(c, m->uncounted);
     FIELD(c, m->parts.bytes_max);
     FIELD(c, m->parts.first_pairs_max);
-    enum { MEASURED = 1, BACKGROUND = 2 /* needs FEATURE_LEVEL_0_3 */ };
+    enum { MEASURED = 1, BACKGROUND = 2 };
     uint64_t flags = number(c, (m->parts.pair_bytes != NULL ? MEASURED : 0U) | (m->parts.background ? BACKGROUND : 0U));
     code_query(c, c->out != NULL ? m->query : &read);
     if (c->out == NULL) {
@@ -220,7 +219,6 @@ static void code_watch_ack(struct codec *c, struct msg *base)
     FIELD(c, m->items[0].cost);
 }
 
-/* Holdfast 0.4 decodes an export as a request for a copy, and ignores its last three fields (multi_export.c). */
 static void code_snapshot_request(struct codec *c, struct msg *base)
 {
     struct snapshot_request *m = (struct snapshot_request *)base;

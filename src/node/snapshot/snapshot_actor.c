@@ -165,7 +165,7 @@ static void stop(void *self, uint64_t now_us)
     UNUSED(now_us);
     snapshot_outgoing_remove_unused(a->outgoing);
     snapshot_slot_remove_unused(&a->hash.slot);
-    table_scan_stop(&a->scan); /* holdfast 0.4 would not remove its file after a rollback */
+    table_scan_stop(&a->scan);
     actor_stopped(actor_self());
 }
 

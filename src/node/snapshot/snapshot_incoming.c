@@ -11,7 +11,7 @@
 static bool is_same(const struct snapshot_incoming *in, const struct snapshot_chunk *c)
 {
     return (in->file != NULL || in->complete) && in->from == c->member && in->index == c->index &&
-           in->term == c->term && in->total_bytes == c->total_bytes && in->is_page_sum == c->is_page_sum;
+           in->term == c->term && in->total_bytes == c->total_bytes;
 }
 
 static void answer(struct actor *raft, const struct snapshot_chunk *c, uint64_t offset, enum err error,
@@ -67,11 +67,8 @@ static enum err begin(struct snapshot_incoming *in, const char *data_dir, uint64
                       const struct snapshot_chunk *c)
 {
     snapshot_incoming_discard(in, data_dir);
-    const struct kv_incoming_source source = {.member = c->member,
-                                              .index = c->index,
-                                              .term = c->term,
-                                              .bytes = c->total_bytes,
-                                              .is_page_sum = c->is_page_sum};
+    const struct kv_incoming_source source = {
+        .member = c->member, .index = c->index, .term = c->term, .bytes = c->total_bytes};
     enum err error = kv_incoming_begin(data_dir, in->group, generation + 1, &source, &in->file);
     if (error == ERR_DISK_FULL && c->keep_free_bytes == 0) {
         make_space(in, data_dir, generation, c);
@@ -83,7 +80,6 @@ static enum err begin(struct snapshot_incoming *in, const char *data_dir, uint64
     in->index = c->index;
     in->term = c->term;
     in->total_bytes = c->total_bytes;
-    in->is_page_sum = c->is_page_sum;
     in->generation = generation + 1;
     log_event(LOG_NOTICE, "receiving a snapshot", "index=%" PRIu64 " term=%" PRIu64 " bytes=%" PRIu64 " from=%" PRIu64,
               c->index, c->term, c->total_bytes, kv_incoming_received(in->file));
@@ -179,7 +175,7 @@ void snapshot_incoming_chunk(struct snapshot_incoming *in, const char *data_dir,
         in->complete = in->complete || in->file != NULL; /* so that its file is removed */
         snapshot_incoming_discard(in, data_dir);
         answer(raft, c, 0, error, NULL);
-    } else if (in->waits && c->is_page_sum) {
+    } else if (in->waits) {
         answer(raft, c, 0, ERR_DISK_FULL, NULL);
     }
     MSG_FREE(*chunk);

@@ -19,7 +19,6 @@ struct snapshot_incoming {
     struct kv_incoming *file; /* NULL: none */
     uint64_t from, index, term, total_bytes;
     uint64_t generation;
-    bool is_page_sum;
     bool complete;
     bool waits; /* for disk space, without a file */
 };

@@ -317,7 +317,6 @@ static void send_chunk(struct snapshot_outgoing *o, const struct receiver *r, st
     m->offset = r->offset;
     m->total_bytes = facts->bytes;
     m->verified_bytes = waits_for_verification(r) ? facts->verified_bytes : 0;
-    m->is_page_sum = r->digest.is_page_sum;
     m->content = content;
     m->done = last;
     ACTOR_SEND(o->links->raft, m);
@@ -439,7 +438,7 @@ void snapshot_outgoing_on_request(struct snapshot_outgoing *o, const struct snap
                               .fill_id = m->fill_id,
                               .chunk_bytes = is_member ? PEER_SNAPSHOT_CHUNK_BYTES : CLIENT_CHUNK_BYTES,
                               .window_bytes = is_member ? 0 : CLIENT_WINDOW_BYTES,
-                              .digest.is_page_sum = m->is_page_sum};
+                              .digest.is_page_sum = is_member};
     if (snapshot_request_is_export(m)) {
         wanted.export.settings = (struct kv_export_settings){
             .revision = m->hash_revision, .at_watermark = m->at_watermark, .superseded_max = KV_EXPORT_SUPERSEDED_MAX};

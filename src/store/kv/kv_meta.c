@@ -3,8 +3,10 @@
 #include "kv_meta.h"
 
 #include "kv_damage.h"
+#include "kv_schema.h"
 #include "partition.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* ---- members --------------------------------------------------------------------------------------- */
@@ -152,7 +154,6 @@ static enum err read_zones(struct db *db, struct configuration *out)
 
 static enum err read_configuration(struct db *db, struct configuration *out)
 {
-    out->feature_level = db->format > DB_FORMAT_0_1 ? (unsigned)(db->format - DB_FORMAT_0_1) : 0;
     enum err error = read_members(db, out);
     if (error != OK) {
         return error;
@@ -271,6 +272,21 @@ enum err kv_meta_transaction(struct kv_meta_row *row, bool synced, enum err (*wo
     return error != OK ? error : restored;
 }
 
+enum err kv_meta_add_checksums(struct db *db)
+{
+    char sql[DB_FORMATTED_SQL_MAX];
+    struct configuration *none = mem_zalloc(sizeof(*none));
+    enum err error = read_configuration(db, none);
+    (void)snprintf(sql, sizeof(sql), "UPDATE meta SET members_checksum = %" PRIu32 ";" KV_RENEW_CHECKSUMS,
+                   kv_members_checksum(none));
+    mem_free(none);
+    if (error != OK) {
+        return error;
+    }
+    error = db_error(db, kv_rows_add_function(db->handle), "open");
+    return error == OK ? db_execute(db, sql) : error;
+}
+
 enum err kv_meta_read(struct db *db, struct kv_meta *out, struct kv_state *state)
 {
     struct kv_cursor cursor = {.db = db, .table = TABLE_META};
@@ -297,6 +313,7 @@ enum err kv_meta_read(struct db *db, struct kv_meta *out, struct kv_state *state
     out->revision = s.revision;
     out->compact_revision = s.compact_revision;
     out->configuration.cluster_id = s.cluster_id;
+    out->configuration.feature_level = s.applied_index > 0 ? (unsigned)(db->format - DB_FORMAT_0_1) : 0;
     out->cluster_time_us = s.cluster_time_us;
     out->compact_progress = s.compact_progress;
     out->digest = s.digest;

@@ -53,4 +53,7 @@ MUST_USE enum err kv_meta_write(struct kv_meta_row *row);
 MUST_USE enum err kv_meta_transaction(struct kv_meta_row *row, bool synced, enum err (*work)(void *context),
                                       void *context);
 
+/* Completes the first row of `meta` in a new file, as part of the transaction that creates it. */
+MUST_USE enum err kv_meta_add_checksums(struct db *db);
+
 #endif

@@ -21,7 +21,7 @@ struct kv_reader {
     struct kv_cursor current, history, changes, leases, system, meta;
     sqlite3_stmt *begin, *end;
     /* prepared at their first use */
-    sqlite3_stmt *lease_keys, *value_size, *row_size, *count_from, *count_between, *count_all, *key_at;
+    sqlite3_stmt *lease_keys, *value_size, *row_size, *count_from, *count_between, *count_all;
     sqlite3_stmt *count_live_from, *count_live_between;
     bool scanning;
     bool scanning_changes;
@@ -514,27 +514,6 @@ enum err kv_reader_count_all(struct kv_reader *r, uint64_t *out)
 {
     const struct view none = {0};
     return count(r, &r->count_all, "SELECT count(*) FROM current", none, 0, none, out);
-}
-
-enum err kv_reader_key_at(struct kv_reader *r, uint64_t place, struct buffer *out)
-{
-    bool row = false;
-    enum err error = hold(r);
-    if (error != OK) {
-        return error;
-    }
-    error = db_prepare_once(&r->db, "SELECT key FROM current ORDER BY key LIMIT 1 OFFSET ?1", &r->key_at);
-    if (error != OK) {
-        return error;
-    }
-    db_bind_u64(r->key_at, 1, place);
-    error = db_step(&r->db, r->key_at, &row);
-    if (error == OK && row) {
-        struct view key = db_column_view(r->key_at, 0);
-        buffer_append(out, key.data, key.size);
-    }
-    db_done(r->key_at);
-    return error == OK && !row ? ERR_NOT_FOUND : error;
 }
 
 /* ERR_NOT_FOUND: the file has no such table. */

@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_schema.h: the SQL that creates and upgrades kv-<generation>.db, and the path of that file. docs/schema.sql shows
- * the result, with the meaning of each column.
+ * kv_schema.h: the SQL that creates kv-<generation>.db, and the path of that file. docs/schema.sql shows the result,
+ * with the meaning of each column. Operators read these tables and views (docs/inspect.md), so any change to them is a
+ * new format (store/migrate/formats.h).
  *
- * A new file has format 2 (KV_SCHEMA). KV_UPGRADE_n brings it from format n to the next one, once the cluster has
- * agreed on the feature level of that format (feature.h). Operators read these tables and views (docs/inspect.md), so
- * any change to them is a new format. The texts of a released format never change.
- *
- * Since format 5, `history` is a view of history_rows and history_tails (kv_tails.h). Code reads the view, and writes
- * to the table that kv_history_table names. `meta` is written in the same transaction as the data (trap 18).
+ * `history` is a view of history_rows and history_tails (kv_tails.h). Code reads the view, and writes to the table that
+ * kv_history_table names. `meta` is written in the same transaction as the data (trap 18).
  */
 #ifndef HOLDFAST_STORE_KV_SCHEMA_H
 #define HOLDFAST_STORE_KV_SCHEMA_H
@@ -47,67 +44,6 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
 
 #define KV_LEASE_INDEX "CREATE INDEX current_lease ON current(lease) WHERE lease <> 0;"
 
-/* From format 2 to 3, once the cluster has agreed on feature level 1. */
-#define KV_UPGRADE_2 "ALTER TABLE members ADD COLUMN draining INTEGER NOT NULL DEFAULT 0;"
-
-#define KV_SYSTEM_READABLE(condition)                                \
-    "CREATE VIEW system_readable AS"                                 \
-    " SELECT " SQL_PRINTABLE("name") " AS name,"                     \
-    " " SQL_PRINTABLE("value") " AS value"                           \
-    " FROM system"                                                   \
-    " WHERE substr(name, 1, 10) <> CAST('auth/user/' AS BLOB)" condition \
-    " ORDER BY 1;"
-
-/* From format 3 to 4, with feature level 2. */
-#define KV_UPGRADE_3                                                       \
-    "CREATE TABLE system("                                                 \
-    " name BLOB PRIMARY KEY,"                                              \
-    " value BLOB NOT NULL) WITHOUT ROWID;"                                 \
-                                                                           \
-    KV_SYSTEM_READABLE("")                                                 \
-                                                                           \
-    "CREATE VIEW users_readable AS"                                        \
-    " SELECT " SQL_PRINTABLE("substr(name, 11)") " AS name,"               \
-    " json_extract(CAST(value AS TEXT), '$.roles') AS roles,"              \
-    " json_extract(CAST(value AS TEXT), '$.hash') <> '' AS has_password"   \
-    " FROM system"                                                         \
-    " WHERE substr(system.name, 1, 10) = CAST('auth/user/' AS BLOB);"      \
-                                                                           \
-    "CREATE VIEW roles_readable AS"                                        \
-    " SELECT " SQL_PRINTABLE("substr(s.name, 11)") " AS name,"             \
-    " CASE json_extract(p.value, '$.access') WHEN 1 THEN 'read'"           \
-    "  WHEN 2 THEN 'write' WHEN 3 THEN 'readwrite' END AS access,"         \
-    " json_quote(json_extract(p.value, '$.key')) AS key,"                  \
-    " json_quote(json_extract(p.value, '$.range_end')) AS range_end"       \
-    " FROM system s"                                                       \
-    " LEFT JOIN json_each(CAST(s.value AS TEXT)) p"                        \
-    " WHERE substr(s.name, 1, 10) = CAST('auth/role/' AS BLOB);"           \
-                                                                           \
-    "CREATE TABLE partitions("                                             \
-    " position INTEGER PRIMARY KEY,"                                       \
-    " name TEXT NOT NULL,"                                                 \
-    " group_id INTEGER NOT NULL,"                                          \
-    " first_key BLOB NOT NULL,"                                            \
-    " end_key BLOB NOT NULL,"                                              \
-    " voters INTEGER NOT NULL,"                                            \
-    " nodes TEXT NOT NULL);"                                               \
-                                                                           \
-    "CREATE VIEW partitions_readable AS"                                   \
-    " SELECT name, group_id, " SQL_PRINTABLE("first_key") " AS first_key," \
-    " " SQL_PRINTABLE("end_key") " AS end_key,"                            \
-    " CASE voters WHEN 0 THEN 'as the cluster' ELSE voters END AS voters," \
-    " CASE nodes WHEN '' THEN 'any' ELSE nodes END AS nodes"               \
-    " FROM partitions"                                                     \
-    " ORDER BY position;"                                                  \
-                                                                           \
-    "CREATE VIEW ranges_readable AS"                                       \
-    " SELECT " SQL_PRINTABLE("substr(name, 7)") " AS first_key,"           \
-    " " SQL_PRINTABLE("value") " AS end_key"                               \
-    " FROM system"                                                         \
-    " WHERE name >= CAST('range/' AS BLOB)"                                \
-    " AND name < CAST('range0' AS BLOB)"                                   \
-    " ORDER BY name;"
-
 /* The SQL function `checksum` in these texts exists only after kv_rows_add_function. */
 #define KV_HISTORY_CHECKSUM \
     "checksum(change, key, create_revision, version, lease, deleted, previous_change, jump_change, value)"
@@ -122,68 +58,131 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     "UPDATE meta SET checksum = checksum(one, applied_index, applied_term, revision, compact_revision, cluster_id," \
     " cluster_time_us, compact_progress, digest, lease_count, system_count, lacks_checksums, members_checksum);"
 
+/* ---- tables ---- */
+
+/* The checksum of a row of history covers the whole value, with its tail. */
+#define KV_HISTORY_TAILS \
+    "CREATE TABLE history_tails(change INTEGER PRIMARY KEY, tail BLOB NOT NULL);" \
+    "CREATE VIEW history AS" \
+    " SELECT change, key, create_revision, version, lease, deleted, previous_change, jump_change," \
+    " CASE WHEN has_tail THEN CAST(value || (SELECT tail FROM history_tails WHERE change = h.change) AS BLOB)" \
+    " ELSE value END AS value," \
+    " checksum" \
+    " FROM history_rows h;"
+
+#define KV_FIRST_ROWS \
+    "INSERT INTO meta(one, applied_index, applied_term, revision, compact_revision, cluster_id)" \
+    " VALUES(1, 0, 0, 1, 0, 0);" \
+    "INSERT INTO wish(one, voters, heal_after_s, paused) VALUES(1, 0, 60, 0);"
+
+#define KV_TABLES \
+    "CREATE TABLE meta(" \
+    " one INTEGER PRIMARY KEY CHECK(one = 1)," \
+    " applied_index INTEGER NOT NULL," \
+    " applied_term INTEGER NOT NULL," \
+    " revision INTEGER NOT NULL," \
+    " compact_revision INTEGER NOT NULL," \
+    " cluster_id INTEGER NOT NULL," \
+    " cluster_time_us INTEGER NOT NULL DEFAULT 0," \
+    " compact_progress INTEGER NOT NULL DEFAULT 0," \
+    " digest INTEGER NOT NULL DEFAULT 0," \
+    " lease_count INTEGER NOT NULL DEFAULT 0," \
+    " system_count INTEGER NOT NULL DEFAULT 0," \
+    " lacks_checksums INTEGER NOT NULL DEFAULT 0," \
+    " members_checksum INTEGER NOT NULL DEFAULT 0," \
+    " checksum INTEGER);" \
+    \
+    "CREATE TABLE members(" \
+    " position INTEGER PRIMARY KEY," \
+    " member_id INTEGER NOT NULL UNIQUE," \
+    " name TEXT NOT NULL," \
+    " peer TEXT NOT NULL," \
+    " client TEXT NOT NULL," \
+    " voter_incoming INTEGER NOT NULL," \
+    " voter_outgoing INTEGER NOT NULL," \
+    " leaving INTEGER NOT NULL DEFAULT 0," \
+    " added_as INTEGER NOT NULL DEFAULT 0," \
+    " draining INTEGER NOT NULL DEFAULT 0," \
+    " zone TEXT NOT NULL DEFAULT ''," \
+    " leader_priority INTEGER NOT NULL DEFAULT 1," \
+    " joined_as INTEGER NOT NULL DEFAULT 0);" \
+    \
+    "CREATE TABLE wish(" \
+    " one INTEGER PRIMARY KEY CHECK(one = 1)," \
+    " voters INTEGER NOT NULL," \
+    " heal_after_s INTEGER NOT NULL," \
+    " paused INTEGER NOT NULL," \
+    " remove_after_s INTEGER NOT NULL DEFAULT 0);" \
+    \
+    "CREATE TABLE current(" \
+    " key BLOB PRIMARY KEY," \
+    " change INTEGER NOT NULL," \
+    " create_revision INTEGER NOT NULL," \
+    " version INTEGER NOT NULL," \
+    " lease INTEGER NOT NULL," \
+    " depth INTEGER NOT NULL," \
+    " deleted INTEGER NOT NULL," \
+    " checksum INTEGER) WITHOUT ROWID;" \
+    \
+    "CREATE TABLE history_rows(" \
+    " change INTEGER PRIMARY KEY," \
+    " key BLOB NOT NULL," \
+    " create_revision INTEGER NOT NULL," \
+    " version INTEGER NOT NULL," \
+    " lease INTEGER NOT NULL," \
+    " deleted INTEGER NOT NULL," \
+    " previous_change INTEGER NOT NULL," \
+    " jump_change INTEGER NOT NULL," \
+    " value BLOB NOT NULL," \
+    " checksum INTEGER," \
+    " has_tail INTEGER DEFAULT 0);" \
+    \
+    "CREATE TABLE leases(" \
+    " lease_id INTEGER PRIMARY KEY," \
+    " ttl_s INTEGER NOT NULL," \
+    " deadline_us INTEGER NOT NULL," \
+    " granted_us INTEGER NOT NULL," \
+    " checksum INTEGER);" \
+    \
+    "CREATE TABLE system(" \
+    " name BLOB PRIMARY KEY," \
+    " value BLOB NOT NULL," \
+    " checksum INTEGER) WITHOUT ROWID;" \
+    \
+    "CREATE TABLE partitions(" \
+    " position INTEGER PRIMARY KEY," \
+    " name TEXT NOT NULL," \
+    " group_id INTEGER NOT NULL," \
+    " first_key BLOB NOT NULL," \
+    " end_key BLOB NOT NULL," \
+    " voters INTEGER NOT NULL," \
+    " nodes TEXT NOT NULL," \
+    " replicas INTEGER NOT NULL DEFAULT 0);" \
+    \
+    "CREATE TABLE removed_members(" \
+    " position INTEGER PRIMARY KEY," \
+    " member_id INTEGER NOT NULL UNIQUE);" \
+    \
+    "CREATE TABLE declared_members(" \
+    " position INTEGER PRIMARY KEY," \
+    " member_id INTEGER NOT NULL UNIQUE," \
+    " peer TEXT NOT NULL," \
+    " learner INTEGER NOT NULL);" \
+    \
+    KV_HISTORY_TAILS KV_LEASE_INDEX KV_FIRST_ROWS
+
+/* ---- views ---- */
+
 /* A time mark says when the cluster had a revision (src/kv/times.h). There are many, so system_readable leaves them
  * out. */
 #define KV_IS_MARK "name > CAST('time/' AS BLOB) AND name < CAST('time0' AS BLOB)"
-#define KV_MARK_MS_0_3 "CAST(value AS INTEGER)"
-#define KV_MARK_MS     "CAST(value AS INTEGER) % 10000000000000" /* stamp_time_ms */
-#define KV_TIME_TEXT(ms) "strftime('%Y-%m-%d %H:%M:%S', " ms " / 1000, 'unixepoch')"
-#define KV_TIME_OF(revision, ms) \
-    "SELECT " KV_TIME_TEXT(ms) " FROM system" \
+#define KV_MARK_MS "CAST(value AS INTEGER) % 10000000000000" /* stamp_time_ms */
+#define KV_TIME_TEXT "strftime('%Y-%m-%d %H:%M:%S', " KV_MARK_MS " / 1000, 'unixepoch')"
+#define KV_TIME_OF(revision) \
+    "SELECT " KV_TIME_TEXT " FROM system" \
     " WHERE name >= CAST(printf('time/%013d', " revision ") AS BLOB) AND name < CAST('time0' AS BLOB)" \
     " AND " revision " > (SELECT revision FROM times_readable LIMIT 1)" \
     " ORDER BY name LIMIT 1"
-#define KV_TIMES(ms) \
-    "CREATE VIEW times_readable AS" \
-    " SELECT CAST(substr(name, 6) AS INTEGER) AS revision," \
-    " " KV_TIME_TEXT(ms) " AS time_utc," \
-    " " ms " AS time_ms" \
-    " FROM system WHERE " KV_IS_MARK " ORDER BY name;" \
-    \
-    "CREATE VIEW history_times AS" \
-    " SELECT (" KV_TIME_OF("h.revision", ms) ") AS time_utc, h.*" \
-    " FROM history_readable h;" \
-    \
-    "DROP VIEW IF EXISTS system_readable;" \
-    KV_SYSTEM_READABLE(" AND NOT (" KV_IS_MARK ")")
-
-/* Creates kv_readable and history_readable. of_keys and of_history are further conditions on their rows. */
-#define KV_KEY_VIEWS(more_columns, of_keys, of_history) \
-    "CREATE VIEW kv_readable AS" \
-    " SELECT " SQL_PRINTABLE("c.key") " AS key," \
-    " " SQL_PRINTABLE("h.value") " AS value," \
-    " c.create_revision," \
-    " c.change >> 20 AS mod_revision," \
-    " c.version," \
-    " printf('%016x', c.lease) AS lease_hex" more_columns \
-    " FROM current c" \
-    " JOIN history h ON h.change = c.change" \
-    " WHERE c.deleted = 0" of_keys \
-    " ORDER BY c.key;" \
-    \
-    "CREATE VIEW history_readable AS" \
-    " SELECT change >> 20 AS revision," \
-    " change & 1048575 AS sub," \
-    " " SQL_PRINTABLE("key") " AS key," \
-    " CASE deleted WHEN 0 THEN 'put' ELSE 'delete' END AS event," \
-    " " SQL_PRINTABLE("value") " AS value," \
-    " create_revision," \
-    " version," \
-    " printf('%016x', lease) AS lease_hex," \
-    " change," \
-    " previous_change" more_columns \
-    " FROM history" of_history \
-    " ORDER BY change;"
-
-#define KV_STATUS(more_columns) \
-    "CREATE VIEW status AS" \
-    " SELECT printf('%016x', cluster_id) AS cluster_id_hex," \
-    " applied_index," \
-    " applied_term," \
-    " revision," \
-    " compact_revision," \
-    " (SELECT count(*) FROM members) AS member_count" more_columns \
-    " FROM meta;"
 
 /*
  * These expressions read the system rows that say which keys the group serves (src/kv/group/ranges.h). During a split
@@ -196,19 +195,45 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " AND " key " >= substr(name, 7) AND (s.value = x'' OR " key " < s.value)))"
 #define KV_NOTE ", CASE WHEN " KV_HAS_ROW("'ranges'") " THEN 'one group only; see holdfastctl sql' END AS note"
 
-/* The views of format 5, which show only the keys that the group serves. Only group 0 knows the times of a lease, and
- * its row lease/ID says that other groups may have keys (src/kv/group/group_lease.h). The column `note` warns that the
- * file has only a part of the keys. `status` has that column too, because a group without keys has no row in
- * kv_readable. */
-#define KV_VIEWS_OF_A_GROUP \
-    "DROP VIEW IF EXISTS status;" \
-    KV_STATUS(KV_NOTE) \
+/* These show only the keys that the group serves. Only group 0 knows the times of a lease, and its row lease/ID says
+ * that other groups may have keys (src/kv/group/group_lease.h). The column `note` warns that the file has only a part
+ * of the keys. `status` has that column too, because a group without keys has no row in kv_readable. */
+#define KV_VIEWS_OF_KEYS \
+    "CREATE VIEW kv_readable AS" \
+    " SELECT " SQL_PRINTABLE("c.key") " AS key," \
+    " " SQL_PRINTABLE("h.value") " AS value," \
+    " c.create_revision," \
+    " c.change >> 20 AS mod_revision," \
+    " c.version," \
+    " printf('%016x', c.lease) AS lease_hex" KV_NOTE \
+    " FROM current c" \
+    " JOIN history h ON h.change = c.change" \
+    " WHERE c.deleted = 0 AND " KV_SERVES("c.key") \
+    " ORDER BY c.key;" \
     \
-    "DROP VIEW IF EXISTS kv_readable;" \
-    "DROP VIEW IF EXISTS history_readable;" \
-    KV_KEY_VIEWS(KV_NOTE, " AND " KV_SERVES("c.key"), " WHERE " KV_SERVES("history.key")) \
+    "CREATE VIEW history_readable AS" \
+    " SELECT change >> 20 AS revision," \
+    " change & 1048575 AS sub," \
+    " " SQL_PRINTABLE("key") " AS key," \
+    " CASE deleted WHEN 0 THEN 'put' ELSE 'delete' END AS event," \
+    " " SQL_PRINTABLE("value") " AS value," \
+    " create_revision," \
+    " version," \
+    " printf('%016x', lease) AS lease_hex," \
+    " change," \
+    " previous_change" KV_NOTE \
+    " FROM history WHERE " KV_SERVES("history.key") \
+    " ORDER BY change;" \
     \
-    "DROP VIEW IF EXISTS leases_readable;" \
+    "CREATE VIEW status AS" \
+    " SELECT printf('%016x', cluster_id) AS cluster_id_hex," \
+    " applied_index," \
+    " applied_term," \
+    " revision," \
+    " compact_revision," \
+    " (SELECT count(*) FROM members) AS member_count" KV_NOTE \
+    " FROM meta;" \
+    \
     "CREATE VIEW leases_readable AS" \
     " SELECT printf('%016x', lease_id) AS lease_hex," \
     " CASE WHEN has_times THEN ttl_s END AS ttl_s," \
@@ -218,60 +243,17 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     KV_NOTE \
     " FROM leases, meta, (SELECT " KV_HAS_ROW("'map'") " OR NOT " KV_HAS_ROW("'ranges'") " AS has_times)" \
     " WHERE has_times OR key_count > 0" \
-    " ORDER BY deadline_us;"
-
-/* Splits `history` into two tables and a view. The checksum covers the whole value, with its tail. Because of
- * legacy_alter_table, other views go on to read `history`. */
-#define KV_TAILS \
-    "PRAGMA legacy_alter_table=ON; ALTER TABLE history RENAME TO history_rows;" \
-    "ALTER TABLE history_rows ADD COLUMN has_tail INTEGER DEFAULT 0;" \
-    "CREATE TABLE history_tails(change INTEGER PRIMARY KEY, tail BLOB NOT NULL);" \
-    "CREATE VIEW history AS" \
-    " SELECT change, key, create_revision, version, lease, deleted, previous_change, jump_change," \
-    " CASE WHEN has_tail THEN CAST(value || (SELECT tail FROM history_tails WHERE change = h.change) AS BLOB)" \
-    " ELSE value END AS value," \
-    " checksum" \
-    " FROM history_rows h;"
-
-/* A FROM clause with a row p for each permission of each role s, and one row for a role without permissions. */
-#define KV_FROM_PERMISSIONS \
-    " FROM (SELECT substr(name, 11) AS role, value FROM system" \
-    "  WHERE substr(name, 1, 10) = CAST('auth/role/' AS BLOB)" \
-    "  UNION ALL SELECT substr(name, 11, length(name) - 75), value FROM system" \
-    "  WHERE substr(name, 1, 10) = CAST('auth/rule/' AS BLOB)) s" \
-    " LEFT JOIN json_each(CAST(s.value AS TEXT)) p;"
-
-/* From format 4 to 5, with feature level 3: rows have checksums, values have tails, members have zones, revisions have
- * times, and a permission of a large role has a row of its own (auth_rows.c). */
-#define KV_UPGRADE_4 \
-    "ALTER TABLE members ADD COLUMN zone TEXT NOT NULL DEFAULT '';" \
-    "ALTER TABLE members ADD COLUMN leader_priority INTEGER NOT NULL DEFAULT 1;" \
-    "ALTER TABLE members ADD COLUMN joined_as INTEGER NOT NULL DEFAULT 0;" \
-    "ALTER TABLE wish ADD COLUMN remove_after_s INTEGER NOT NULL DEFAULT 0;" \
-    "ALTER TABLE partitions ADD COLUMN replicas INTEGER NOT NULL DEFAULT 0;" \
-    "ALTER TABLE history ADD COLUMN checksum INTEGER;" \
-    KV_TAILS \
-    "ALTER TABLE current ADD COLUMN checksum INTEGER;" \
-    "ALTER TABLE leases ADD COLUMN checksum INTEGER;" \
-    "ALTER TABLE system ADD COLUMN checksum INTEGER;" \
-    "ALTER TABLE meta ADD COLUMN digest INTEGER NOT NULL DEFAULT 0;" \
-    "ALTER TABLE meta ADD COLUMN lease_count INTEGER NOT NULL DEFAULT 0;" \
-    "ALTER TABLE meta ADD COLUMN system_count INTEGER NOT NULL DEFAULT 0;" \
-    "ALTER TABLE meta ADD COLUMN lacks_checksums INTEGER NOT NULL DEFAULT 0;" \
-    "ALTER TABLE meta ADD COLUMN members_checksum INTEGER NOT NULL DEFAULT 0;" \
-    "ALTER TABLE meta ADD COLUMN checksum INTEGER;" \
-    "UPDATE meta SET lacks_checksums = EXISTS(SELECT 1 FROM history) OR EXISTS(SELECT 1 FROM current);" \
-    KV_RENEW_CHECKSUMS \
-    KV_VIEWS_OF_A_GROUP \
-    KV_TIMES(KV_MARK_MS_0_3) \
-    "DROP VIEW IF EXISTS roles_readable;" \
-    "CREATE VIEW roles_readable AS" \
-    " SELECT " SQL_PRINTABLE("s.role") " AS name," \
-    " CASE json_extract(p.value, '$.access') WHEN 1 THEN 'read'" \
-    "  WHEN 2 THEN 'write' WHEN 3 THEN 'readwrite' END AS access," \
-    " json_quote(json_extract(p.value, '$.key')) AS key," \
-    " json_quote(json_extract(p.value, '$.range_end')) AS range_end" \
-    KV_FROM_PERMISSIONS
+    " ORDER BY deadline_us;" \
+    \
+    "CREATE VIEW times_readable AS" \
+    " SELECT CAST(substr(name, 6) AS INTEGER) AS revision," \
+    " " KV_TIME_TEXT " AS time_utc," \
+    " " KV_MARK_MS " AS time_ms" \
+    " FROM system WHERE " KV_IS_MARK " ORDER BY name;" \
+    \
+    "CREATE VIEW history_times AS" \
+    " SELECT (" KV_TIME_OF("h.revision") ") AS time_utc, h.*" \
+    " FROM history_readable h;"
 
 #define KV_OF_USER(field) "(SELECT j.value FROM json_each(CAST(system.value AS TEXT)) j WHERE j.key = '" field "')"
 
@@ -279,19 +261,9 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
  * each quote has a backslash before it. So the first match is the end of KEY. */
 #define KV_AFTER_KEY "instr(p.value, ',\"range_end\":')"
 
-/*
- * From format 5 to 6, with feature level 4: the views of users and roles give the same rows, also with
- * trusted_schema=OFF. Of the JSON functions, SQLite 3.40 then allows only json_each in a view. Time marks now hold
- * stamps (stamp.h), and the views show only the time in them.
- */
-#define KV_UPGRADE_5 \
-    "DROP VIEW IF EXISTS history_times;" \
-    "DROP VIEW IF EXISTS times_readable;" \
-    KV_TIMES(KV_MARK_MS) \
-    "DROP VIEW IF EXISTS system_readable;" \
-    KV_SYSTEM_READABLE(" AND NOT (" KV_IS_MARK ") AND substr(name, 1, 7) <> CAST('receipt' AS BLOB)") \
-    \
-    "DROP VIEW IF EXISTS users_readable;" \
+/* These also work with trusted_schema=OFF, where SQLite 3.40 allows no JSON function but json_each in a view. A
+ * permission of a large role has a row of its own (auth_rows.c), and a role without permissions gives one row. */
+#define KV_VIEWS_OF_USERS \
     "CREATE VIEW users_readable AS" \
     " SELECT " SQL_PRINTABLE("substr(name, 11)") " AS name," \
     " " KV_OF_USER("roles") " AS roles," \
@@ -299,81 +271,18 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " FROM system" \
     " WHERE substr(system.name, 1, 10) = CAST('auth/user/' AS BLOB);" \
     \
-    "DROP VIEW IF EXISTS roles_readable;" \
     "CREATE VIEW roles_readable AS" \
     " SELECT " SQL_PRINTABLE("s.role") " AS name," \
     " CASE substr(p.value, 11, 1) WHEN '1' THEN 'read' WHEN '2' THEN 'write' WHEN '3' THEN 'readwrite' END AS access," \
     " coalesce(substr(p.value, 19, " KV_AFTER_KEY " - 19), 'null') AS key," \
     " coalesce(rtrim(substr(p.value, " KV_AFTER_KEY " + length(',\"range_end\":')), '}'), 'null') AS range_end" \
-    KV_FROM_PERMISSIONS
+    " FROM (SELECT substr(name, 11) AS role, value FROM system" \
+    "  WHERE substr(name, 1, 10) = CAST('auth/role/' AS BLOB)" \
+    "  UNION ALL SELECT substr(name, 11, length(name) - 75), value FROM system" \
+    "  WHERE substr(name, 1, 10) = CAST('auth/rule/' AS BLOB)) s" \
+    " LEFT JOIN json_each(CAST(s.value AS TEXT)) p;"
 
-/* From format 6 to 7, with feature level 5: the tables stay as they are. */
-#define KV_UPGRADE_6 ""
-
-#define KV_SCHEMA                                                                                \
-    "CREATE TABLE meta("                                                                         \
-    " one INTEGER PRIMARY KEY CHECK(one = 1),"                                                   \
-    " applied_index INTEGER NOT NULL,"                                                           \
-    " applied_term INTEGER NOT NULL,"                                                            \
-    " revision INTEGER NOT NULL,"                                                                \
-    " compact_revision INTEGER NOT NULL,"                                                        \
-    " cluster_id INTEGER NOT NULL,"                                                              \
-    " cluster_time_us INTEGER NOT NULL DEFAULT 0," \
-    " compact_progress INTEGER NOT NULL DEFAULT 0);" \
-    "INSERT INTO meta(one, applied_index, applied_term, revision, compact_revision, cluster_id)" \
-    " VALUES(1, 0, 0, 1, 0, 0);"                                                                 \
-                                                                                                 \
-    "CREATE TABLE members("                                                                      \
-    " position INTEGER PRIMARY KEY,"                                                             \
-    " member_id INTEGER NOT NULL UNIQUE,"                                                        \
-    " name TEXT NOT NULL,"                                                                       \
-    " peer TEXT NOT NULL,"                                                                       \
-    " client TEXT NOT NULL,"                                                                     \
-    " voter_incoming INTEGER NOT NULL,"                                                          \
-    " voter_outgoing INTEGER NOT NULL,"                                                          \
-    " leaving INTEGER NOT NULL DEFAULT 0," \
-    " added_as INTEGER NOT NULL DEFAULT 0);" \
-    \
-    "CREATE TABLE removed_members(" \
-    " position INTEGER PRIMARY KEY," \
-    " member_id INTEGER NOT NULL UNIQUE);" \
-    \
-    "CREATE TABLE wish(" \
-    " one INTEGER PRIMARY KEY CHECK(one = 1)," \
-    " voters INTEGER NOT NULL," \
-    " heal_after_s INTEGER NOT NULL," \
-    " paused INTEGER NOT NULL);" \
-    \
-    "CREATE TABLE declared_members(" \
-    " position INTEGER PRIMARY KEY," \
-    " member_id INTEGER NOT NULL UNIQUE," \
-    " peer TEXT NOT NULL," \
-    " learner INTEGER NOT NULL);" \
-    \
-    "INSERT INTO wish VALUES(1, 0, 60, 0);"                                                      \
-                                                                                                 \
-    "CREATE TABLE current("                                                                      \
-    " key BLOB PRIMARY KEY,"                                                                     \
-    " change INTEGER NOT NULL,"                                                                  \
-    " create_revision INTEGER NOT NULL,"                                                         \
-    " version INTEGER NOT NULL,"                                                                 \
-    " lease INTEGER NOT NULL,"                                                                   \
-    " depth INTEGER NOT NULL,"                                                                   \
-    " deleted INTEGER NOT NULL) WITHOUT ROWID;"                                                  \
-                                                                                                 \
-    "CREATE TABLE history("                                                                      \
-    " change INTEGER PRIMARY KEY,"                                                               \
-    " key BLOB NOT NULL,"                                                                        \
-    " create_revision INTEGER NOT NULL,"                                                         \
-    " version INTEGER NOT NULL,"                                                                 \
-    " lease INTEGER NOT NULL,"                                                                   \
-    " deleted INTEGER NOT NULL,"                                                                 \
-    " previous_change INTEGER NOT NULL,"                                                         \
-    " jump_change INTEGER NOT NULL,"                                                             \
-    " value BLOB NOT NULL);"                                                                     \
-                                                                                                 \
-    KV_KEY_VIEWS("", "", "")                                                                     \
-                                                                                                 \
+#define KV_VIEWS_OF_THE_CLUSTER \
     "CREATE VIEW members_readable AS" \
     " SELECT name," \
     " printf('%016x', member_id) AS member_id_hex," \
@@ -387,24 +296,32 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " ELSE 'learner' END AS role" \
     " FROM members" \
     " ORDER BY position;" \
-                                                                                                 \
-    KV_STATUS("")                                                                                \
-                                                                                                 \
-    "CREATE TABLE leases(" \
-    " lease_id INTEGER PRIMARY KEY," \
-    " ttl_s INTEGER NOT NULL," \
-    " deadline_us INTEGER NOT NULL," \
-    " granted_us INTEGER NOT NULL);" \
     \
-    KV_LEASE_INDEX \
+    "CREATE VIEW partitions_readable AS" \
+    " SELECT name, group_id, " SQL_PRINTABLE("first_key") " AS first_key," \
+    " " SQL_PRINTABLE("end_key") " AS end_key," \
+    " CASE voters WHEN 0 THEN 'as the cluster' ELSE voters END AS voters," \
+    " CASE nodes WHEN '' THEN 'any' ELSE nodes END AS nodes" \
+    " FROM partitions" \
+    " ORDER BY position;" \
     \
-    "CREATE VIEW leases_readable AS" \
-    " SELECT printf('%016x', lease_id) AS lease_hex," \
-    " ttl_s," \
-    " (deadline_us - (SELECT cluster_time_us FROM meta)) / 1000000 AS left_s," \
-    " (SELECT count(*) FROM current c WHERE c.lease = l.lease_id AND c.lease <> 0) AS key_count" \
-    " FROM leases l" \
-    " ORDER BY deadline_us;"
+    "CREATE VIEW ranges_readable AS" \
+    " SELECT " SQL_PRINTABLE("substr(name, 7)") " AS first_key," \
+    " " SQL_PRINTABLE("value") " AS end_key" \
+    " FROM system" \
+    " WHERE name >= CAST('range/' AS BLOB)" \
+    " AND name < CAST('range0' AS BLOB)" \
+    " ORDER BY name;" \
+    \
+    "CREATE VIEW system_readable AS" \
+    " SELECT " SQL_PRINTABLE("name") " AS name," \
+    " " SQL_PRINTABLE("value") " AS value" \
+    " FROM system" \
+    " WHERE substr(name, 1, 10) <> CAST('auth/user/' AS BLOB)" \
+    " AND NOT (" KV_IS_MARK ") AND substr(name, 1, 7) <> CAST('receipt' AS BLOB)" \
+    " ORDER BY 1;"
+
+#define KV_VIEWS KV_VIEWS_OF_KEYS KV_VIEWS_OF_USERS KV_VIEWS_OF_THE_CLUSTER
 
 /* clang-format on */
 

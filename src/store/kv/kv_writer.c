@@ -7,13 +7,14 @@
  * up to it (traps 18 and 59).
  */
 #include "store/host_files.h"
-#include "kv_backfill.h"
 #include "kv_batch.h"
 #include "kv_compact.h"
 #include "kv_tombstones.h"
 #include "kv_damage.h"
 #include "kv_partitions.h"
 #include "kv_schema.h"
+#include "store/migrate/formats.h"
+#include "store/migrate/kv_backfill.h"
 #include "kv_snapshot.h"
 #include "store/sqlite/purge.h"
 #include "store/sqlite/saved_pages.h"
@@ -181,17 +182,18 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     }
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Woverlength-strings" /* gcc and clang have no limit of 4095 characters */
-    static const char *const upgrades[] = {KV_UPGRADE_2, KV_UPGRADE_3, KV_UPGRADE_4, KV_UPGRADE_5, KV_UPGRADE_6};
+    static const char schema[] = KV_TABLES KV_VIEWS;
 #pragma GCC diagnostic pop
-    _Static_assert(KV_DB_FORMAT - DB_FORMAT_0_1 <= ARRAY_COUNT(upgrades), "there is an upgrade to every format");
     const struct db_settings settings = {
         .path = path,
         .name = "kv.db",
         .application_id = DB_APPLICATION_KV,
         .format = KV_DB_FORMAT,
         .first_format = DB_FORMAT_0_1,
-        .schema = KV_SCHEMA,
-        .upgrades = upgrades,
+        .schema = schema,
+        .complete_schema = kv_meta_add_checksums,
+        .schema_format = DB_FORMAT_OF_NEW_FILES,
+        .upgrades = formats_kv_upgrades,
         .cache_kib = KV_WRITER_CACHE_KIB,
         .busy_timeout_ms = KV_BUSY_TIMEOUT_MS,
         .idle_bytes = 0,
@@ -546,10 +548,15 @@ static enum err write_dropped(struct kv_writer *w, const struct kv_dropped *d)
     return error == OK ? kv_delete_history(&w->history_drop, bind_dropped, d) : error;
 }
 
-static enum err raise_format(struct kv_writer *w, unsigned feature_level)
+static enum err follow_level(struct kv_writer *w, unsigned feature_level)
 {
-    int before = w->db.format;
-    enum err error = db_raise_format(&w->db, DB_FORMAT_0_1 + (int)feature_level);
+    const int before = w->db.format, wanted = DB_FORMAT_0_1 + (int)feature_level;
+    bool is_new_and_newer = w->meta.state.applied_index == 0 && wanted < before && before == DB_FORMAT_OF_NEW_FILES;
+    enum err error = is_new_and_newer ? formats_kv_rewind(&w->db) : OK;
+    if (error != OK) {
+        return error;
+    }
+    error = db_raise_format(&w->db, wanted);
     return error == OK && w->db.format != before ? kv_state_read(&w->meta_reads, &w->meta.state) : error;
 }
 
@@ -562,7 +569,7 @@ static enum err write_batch(void *context)
         return error;
     }
     if (batch->members != NULL) {
-        error = raise_format(w, batch->members->feature_level);
+        error = follow_level(w, batch->members->feature_level);
         if (error != OK) {
             return error;
         }

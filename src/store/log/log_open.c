@@ -15,6 +15,7 @@
 
 #include "log_schema.h"
 #include "log_verify.h"
+#include "store/migrate/formats.h"
 #include "store/sqlite/vfs_file.h"
 #include "store/sqlite/wal_scan.h"
 
@@ -333,17 +334,17 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
     }
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Woverlength-strings" /* gcc and clang have no limit of 4095 characters */
-    static const char *const upgrades[] = {LOG_UPGRADE_2, LOG_UPGRADE_3, LOG_UPGRADE_4, LOG_UPGRADE_5, LOG_UPGRADE_6};
+    static const char schema[] = LOG_SCHEMA;
 #pragma GCC diagnostic pop
-    _Static_assert(LOG_DB_FORMAT - DB_FORMAT_0_1 <= ARRAY_COUNT(upgrades), "there is an upgrade to every format");
     const struct db_settings settings = {
         .path = path,
         .name = "raft.db",
         .application_id = DB_APPLICATION_RAFT,
         .format = LOG_DB_FORMAT,
         .first_format = DB_FORMAT_0_1,
-        .schema = LOG_SCHEMA,
-        .upgrades = upgrades,
+        .schema = schema,
+        .schema_format = DB_FORMAT_OF_NEW_FILES,
+        .upgrades = formats_log_upgrades,
         .cache_kib = LOG_CACHE_KIB,
         .busy_timeout_ms = LOG_BUSY_TIMEOUT_MS,
         .idle_bytes = LOG_WAL_SOFT_BYTES,

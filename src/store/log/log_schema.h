@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * log_schema.h: the SQL that creates and upgrades raft.db, and the keys of its rows. docs/schema.sql shows the result,
+ * log_schema.h: the SQL that creates raft.db, and the keys of its rows. docs/schema.sql shows the result,
  * with the meaning of each column.
  *
  * Operators read these tables and views (docs/inspect.md), so any change to a table is a new format. A start compares
  * both with these texts, byte for byte. It replaces a view that differs, and takes a table that differs for damage
- * (log_verify.h). A new file has format 2 (LOG_SCHEMA). LOG_UPGRADE_n brings it from format n to the next one.
+ * (log_verify.h). store/migrate/formats.h has the older formats.
  *
  * One raft.db serves all groups of a node, so that one sync is enough for all of them (docs/decisions/0012). The row of
  * a group in hard_state is written in the same transaction as its entries (trap 1).
@@ -58,8 +58,7 @@ static inline uint64_t log_row_index(uint64_t id)
     "  WHEN 2 THEN 'configuration'" \
     "  ELSE 'type ' || type END"
 
-/* The name of the operation of an entry. `names` has the cases for operations beyond the first nine. */
-#define LOG_OP_NAME(names) \
+#define LOG_OP_NAME \
     " CASE WHEN type <> 1 THEN '' ELSE CASE op" \
     "  WHEN 1 THEN 'put'" \
     "  WHEN 2 THEN 'delete_range'" \
@@ -70,15 +69,10 @@ static inline uint64_t log_row_index(uint64_t id)
     "  WHEN 7 THEN 'lease_keepalive'" \
     "  WHEN 8 THEN 'lease_expire'" \
     "  WHEN 9 THEN 'clock'" \
-    names "  ELSE 'operation ' || op END END"
-
-#define LOG_NAMES_0_2 \
     "  WHEN 40 THEN 'auth'" \
     "  WHEN 11 THEN 'map'" \
     "  WHEN 12 THEN 'bound'" \
-    "  WHEN 13 THEN 'leader'"
-
-#define LOG_NAMES_0_3 \
+    "  WHEN 13 THEN 'leader'" \
     "  WHEN 10 THEN 'at'" \
     "  WHEN 14 THEN 'prepare'" \
     "  WHEN 15 THEN 'decide'" \
@@ -90,28 +84,24 @@ static inline uint64_t log_row_index(uint64_t id)
     "  WHEN 21 THEN 'done'" \
     "  WHEN 22 THEN 'time'" \
     "  WHEN 23 THEN 'backup'" \
-    "  WHEN 41 THEN 'checked'"
+    "  WHEN 41 THEN 'checked'" \
+    "  ELSE 'operation ' || op END END"
 
 /* An entry with operation 10 or 41 contains another command after its header of 20 bytes; op and key_size are those of
  * that command. */
 #define LOG_KEY_AT "CASE substr(data, 2, 1) WHEN x'0a' THEN 41 WHEN x'29' THEN 41 ELSE 21 END"
 
-/* The columns of log_readable after group_id and idx. key_at is the expression for where the key of a command
- * begins. */
-#define LOG_READABLE_COLUMNS(key_at, size, names) \
+/* The columns of log_readable after group_id and idx. */
+#define LOG_READABLE_COLUMNS(size) \
     " term," \
     LOG_TYPE_NAME " AS type," \
-    LOG_OP_NAME(names) " AS op," \
-    " CASE WHEN type <> 1 THEN '' ELSE " SQL_PRINTABLE("substr(data, " key_at ", key_size)") " END AS key," \
+    LOG_OP_NAME " AS op," \
+    " CASE WHEN type <> 1 THEN '' ELSE " SQL_PRINTABLE("substr(data, " LOG_KEY_AT ", key_size)") " END AS key," \
     " " size " AS size," \
     " printf('%016x', origin) AS origin_hex," \
     " printf('%016x', request_id) AS request_hex"
 
-#define LOG_READABLE(key_at, names) \
-    "CREATE VIEW log_readable AS SELECT group_id, idx," LOG_READABLE_COLUMNS(key_at, "length(data)", names) " FROM log;"
-
-/* no_vote has further cases for the column may_vote. */
-#define LOG_STATUS(no_vote) \
+#define LOG_STATUS \
     "CREATE VIEW status AS" \
     " SELECT h.group_id," \
     " n.cluster," \
@@ -128,22 +118,13 @@ static inline uint64_t log_row_index(uint64_t id)
     " h.last_log_term," \
     " h.commit_index," \
     " h.persist_seq," \
-    " CASE h.may_not_vote WHEN 0 THEN 'yes'" no_vote " ELSE 'no: damaged, not yet caught up' END AS may_vote," \
+    " CASE h.may_not_vote WHEN 0 THEN 'yes'" \
+    " WHEN h.group_id <> 0 AND h.last_log_index = 0 THEN 'no: this node has no log of the group'" \
+    " ELSE 'no: damaged, not yet caught up' END AS may_vote," \
     " g.kv_generation" \
     " FROM hard_state h" \
     " CROSS JOIN node n" \
     " LEFT JOIN groups g USING(group_id);"
-
-#define LOG_STATUS_0_3 \
-    LOG_STATUS(" WHEN h.group_id <> 0 AND h.last_log_index = 0 THEN 'no: this node has no log of the group'")
-
-#define LOG_READABLE_VIEW LOG_READABLE("21", "")
-
-/* From format 2 to 3, with feature level 1: the tables stay as they are. */
-#define LOG_UPGRADE_2 ""
-
-/* From format 3 to 4, with feature level 2. */
-#define LOG_UPGRADE_3 "DROP VIEW log_readable; " LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2)
 
 /* The column `inverted` is ~position, so that damage shows. */
 #define LOG_START_ROW "INSERT INTO log_start VALUES(0, ~0);"
@@ -235,14 +216,14 @@ static inline uint64_t log_row_index(uint64_t id)
 
 /* The entries among the newest `count` headers, as log_readable shows them. Their data is read only up to the end of
  * the key. of_block, of_entry: further conditions. */
-#define LOG_PART(count, of_block, of_entry, names) \
+#define LOG_PART(count, of_block, of_entry) \
     "(WITH RECURSIVE " LOG_HEADERS(count, of_block) "," \
     " places AS (SELECT header, min(" LOG_FIELD(8) ", 40 + " LOG_FIELD(6) ") AS size, slot, at + length(header) AS at" \
     "  FROM headers WHERE " LOG_IS_ENTRY of_entry " LIMIT -1 OFFSET 0)," \
     " entries(id, term, type, origin, request_id, op, key_size, size, data) AS (" \
     "  SELECT " LOG_FIELD(0) ", " LOG_FIELD(1) ", " LOG_FIELD(2) ", " LOG_FIELD(3) ", " LOG_FIELD(4) "," \
     "  " LOG_FIELD(5) ", " LOG_FIELD(6) ", " LOG_FIELD(8) ", " LOG_DATA " FROM places e LIMIT -1 OFFSET 0)" \
-    " SELECT id," LOG_READABLE_COLUMNS(LOG_KEY_AT, "size", names) " FROM entries LIMIT -1 OFFSET 0)"
+    " SELECT id," LOG_READABLE_COLUMNS("size") " FROM entries LIMIT -1 OFFSET 0)"
 
 #define LOG_LOOK_UP(name) \
     " coalesce((SELECT " name " FROM newest WHERE id = n.id), (SELECT " name " FROM in_rows WHERE id = n.id)," \
@@ -258,14 +239,14 @@ static inline uint64_t log_row_index(uint64_t id)
  *   3. Each column is looked up in parts of the log that cost more and more. SQLite makes a part when it is first
  *      needed.
  */
-#define LOG_READABLE_OF_BLOCKS(names) \
+#define LOG_READABLE \
     "CREATE VIEW log_readable AS WITH RECURSIVE" \
-    " newest AS " LOG_PART(200, "", "", names) "," \
-    " in_rows AS (SELECT id," LOG_READABLE_COLUMNS(LOG_KEY_AT, "length(data)", names) \
+    " newest AS " LOG_PART(200, "", "") "," \
+    " in_rows AS (SELECT id," LOG_READABLE_COLUMNS("length(data)") \
     " FROM log_rows LIMIT -1 OFFSET 0)," \
-    " newer AS " LOG_PART(2000, "", "", names) "," \
-    " quiet AS " LOG_PART(-1, LOG_HAS_QUIET_GROUP, LOG_ENDS_GROUP, names) "," \
-    " in_blocks AS " LOG_PART(-1, "", "", names) "," \
+    " newer AS " LOG_PART(2000, "", "") "," \
+    " quiet AS " LOG_PART(-1, LOG_HAS_QUIET_GROUP, LOG_ENDS_GROUP) "," \
+    " in_blocks AS " LOG_PART(-1, "", "") "," \
     " steps(step) AS (SELECT 0 UNION ALL SELECT step + 1 FROM steps WHERE step < 255)," \
     " spans(group_id, high, low) AS (SELECT group_id, last_log_index, trimmed_index FROM hard_state" \
     "  UNION ALL SELECT group_id, high - 256, low FROM spans WHERE high - 256 > low)," \
@@ -280,25 +261,6 @@ static inline uint64_t log_row_index(uint64_t id)
     LOG_LOOK_UP("origin_hex") "," \
     LOG_LOOK_UP("request_hex") \
     " FROM numbers n ORDER BY id;"
-
-/* From format 4 to 5, with feature level 3: blocks, every operation has a name, and a former replica is not called
- * damaged. Without legacy_alter_table, SQLite would check the views that an operator has added, and point them to
- * log_rows. */
-#define LOG_UPGRADE_4 \
-    "PRAGMA legacy_alter_table=ON; ALTER TABLE log RENAME TO log_rows;" \
-    LOG_TABLE_BLOCKS \
-    LOG_TABLE_START \
-    LOG_START_ROW \
-    LOG_VIEW \
-    "DROP VIEW IF EXISTS status; " \
-    LOG_STATUS_0_3 \
-    "DROP VIEW IF EXISTS log_readable; " LOG_READABLE_OF_BLOCKS(LOG_NAMES_0_2 LOG_NAMES_0_3)
-
-/* From format 5 to 6, with feature level 4: the tables stay as they are. */
-#define LOG_UPGRADE_5 ""
-
-/* From format 6 to 7, with feature level 5: the tables stay as they are. */
-#define LOG_UPGRADE_6 ""
 
 #define LOG_TABLE_NODE \
     "CREATE TABLE node(" \
@@ -342,8 +304,13 @@ static inline uint64_t log_row_index(uint64_t id)
     " crc INTEGER NOT NULL," \
     " data BLOB NOT NULL);"
 
-#define LOG_SCHEMA \
-    LOG_TABLE_NODE LOG_TABLE_GROUPS LOG_TABLE_HARD_STATE LOG_TABLE_ROWS("log") LOG_READABLE_VIEW LOG_STATUS("")
+#define LOG_QUEUE LOG_TABLE_BLOCKS LOG_TABLE_START LOG_START_ROW
+#define LOG_VIEWS LOG_VIEW LOG_STATUS LOG_READABLE
+
+/* The quotes are those that ALTER TABLE has written into upgraded files. */
+#define LOG_TABLE_LOG_ROWS LOG_TABLE_ROWS("\"log_rows\"")
+
+#define LOG_SCHEMA LOG_TABLE_NODE LOG_TABLE_GROUPS LOG_TABLE_HARD_STATE LOG_TABLE_LOG_ROWS LOG_QUEUE LOG_VIEWS
 
 /* clang-format on */
 

@@ -39,18 +39,15 @@ static const struct definition tables[] = {
     {2, LOG_DB_FORMAT, "groups", LOG_TABLE_GROUPS},
     {2, LOG_DB_FORMAT, "hard_state", LOG_TABLE_HARD_STATE},
     {2, 4, "log", LOG_TABLE_ROWS("log")},
-    {5, LOG_DB_FORMAT, "log_rows", LOG_TABLE_ROWS("\"log_rows\"")}, /* as ALTER TABLE writes it */
+    {5, LOG_DB_FORMAT, "log_rows", LOG_TABLE_LOG_ROWS},
     {5, LOG_DB_FORMAT, "log_blocks", LOG_TABLE_BLOCKS},
     {5, LOG_DB_FORMAT, "log_start", LOG_TABLE_START},
 };
 
 static const struct definition views[] = {
-    {2, 4, "status", LOG_STATUS("")},
-    {5, LOG_DB_FORMAT, "status", LOG_STATUS_0_3},
+    {5, LOG_DB_FORMAT, "status", LOG_STATUS},
     {5, LOG_DB_FORMAT, "log", LOG_VIEW},
-    {2, 3, "log_readable", LOG_READABLE_VIEW},
-    {4, 4, "log_readable", LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2)},
-    {5, LOG_DB_FORMAT, "log_readable", LOG_READABLE_OF_BLOCKS(LOG_NAMES_0_2 LOG_NAMES_0_3)},
+    {5, LOG_DB_FORMAT, "log_readable", LOG_READABLE},
 };
 #pragma GCC diagnostic pop
 

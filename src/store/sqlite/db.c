@@ -250,13 +250,17 @@ static enum err create_tables(struct db *db)
 {
     char numbers[128];
     (void)snprintf(numbers, sizeof(numbers), "PRAGMA application_id=%d; PRAGMA user_version=%d;",
-                   db->settings.application_id, db->settings.first_format);
+                   db->settings.application_id, db->settings.schema_format);
     /* One transaction: after a crash the file is empty or complete. */
     enum err error = db_execute(db, "BEGIN IMMEDIATE");
     if (error != OK) {
         return error;
     }
     error = db_execute(db, db->settings.schema);
+    if (error != OK) {
+        return error;
+    }
+    error = db->settings.complete_schema != NULL ? db->settings.complete_schema(db) : OK;
     if (error != OK) {
         return error;
     }
@@ -397,7 +401,7 @@ static enum err set_up(struct db *db, bool *created, struct problem *problem)
 {
     char pragmas[256];
     bool empty = false;
-    int format = db->settings.first_format;
+    int format = db->settings.schema_format;
     enum err error = check_format(db, &empty, &format, problem);
     if (error == OK && !empty) {
         error = check_layout(db, problem);

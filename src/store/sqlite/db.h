@@ -55,13 +55,17 @@ _Static_assert(DB_VACUUM_FREE_KEPT < DB_VACUUM_FREE_MIN, "giving pages back make
 #define DB_FORMATTED_SQL_MAX 1024
 #define DB_STATEMENTS_MAX    72
 
+struct db;
+
 struct db_settings {
     const char *path; /* absolute, as vfs_path returns it */
     const char *name; /* "raft.db": for messages to operators */
     int application_id;
-    int format;         /* newest PRAGMA user_version this program understands */
-    const char *schema; /* creates an empty file's tables; NULL for a read-only connection */
-    int first_format;   /* a new file gets this format, and an older one is refused; db_raise_format goes further */
+    int format;                                 /* newest PRAGMA user_version this program understands */
+    const char *schema;                         /* creates an empty file's tables; NULL for a read-only connection */
+    enum err (*complete_schema)(struct db *db); /* runs in the transaction of `schema`; may be NULL */
+    int schema_format;                          /* the format of `schema`; db_raise_format goes further */
+    int first_format;                           /* an older file is refused */
     /* upgrades[n] brings a file from the format first_format + n to the next one. NULL for a read-only connection. */
     const char *const *upgrades;
     int cache_kib;

@@ -3,7 +3,7 @@
 // src/api/proto/holdfast.proto). A *feed* is what a link says about one member.
 //
 // Usually the page has one link, to the node that served it. It links to another member at that member's own address only while the node
-// cannot speak for it: one of the two is older than 0.4, they are not connected, or the node has failed or has no leader.
+// cannot speak for it: they are not connected, or the node has failed or has no leader.
 
 import {message} from "../lib/format.js";
 import {pause, within} from "../lib/time.js";
@@ -33,8 +33,8 @@ import {firstOrigins, homeOrigin, mayConnect, originOf} from "./page.js";
  *     links?: {member_id: string, round_trip_us?: number, delayed_permille?: number, silent?: boolean}[],
  *     groups?: {group?: number, writes?: string, used_bytes?: string}[]}
  *     & Partial<Record<Counted, string>> & Partial<Record<Timed, {count?: string, sum_us?: string}>>} Status
- * @typedef {{origin: string, stop: AbortController, feeds: Map<string, Feed>, id?: string, forwards?: boolean, problem?: string,
- *     refusesToken?: boolean}} Link  `id` is that of the node. `forwards`: the node passes calls on to other members
+ * @typedef {{origin: string, stop: AbortController, feeds: Map<string, Feed>, id?: string, problem?: string,
+ *     refusesToken?: boolean}} Link  `id` is that of the node
  * @typedef {{id: string, link: Link, recent: Status[], problem?: string}} Feed
  *     `recent` has the newest status first, and is empty while there is a problem
  */
@@ -99,13 +99,8 @@ export function failureOf(member) {
     if (feedOf(member.id) || !current) {
         return undefined;
     }
-    if (direct?.problem || ownStatus(direct)) {
-        return direct?.problem ? direct : forwarded ?? (direct?.forwards ? undefined : {problem: "another node answers at its address"});
-    }
-    if (direct) { // it has not answered yet
-        return /^0\.[123]\./.test(member.version ?? "") ? undefined : forwarded;
-    }
-    return current.problem ? current : forwarded ?? (current.forwards === false ? {problem: "reload the page to reach it"} : undefined);
+    const link = direct ?? current;
+    return link.problem ? link : forwarded;
 }
 /**
  * The greatest value that a node reports.
@@ -136,29 +131,6 @@ export function catchUps() {
 export const onStatus = (listener, signal) => events.addEventListener("status", listener, {signal});
 
 /**
- * What a node says about the members. One that is older than 0.4 speaks only for itself.
- * @param {Link} link
- * @param {AbortSignal} signal
- * @returns {AsyncGenerator<{member_id: string, status?: Status, error?: string}>}
- */
-async function* reportsOf(link, signal) {
-    // A browser has six HTTP/1.1 connections to a node for all its windows, and six more for requests without credentials.
-    const credentials = location.protocol === "http:" && !link.problem ? "omit" : "include";
-    try {
-        link.forwards = true;
-        yield* stream(link.origin, "cluster/member/watch", [{}], signal, credentials);
-    } catch (error) {
-        if (!hasCode(error, Code.NOT_FOUND)) {
-            throw error;
-        }
-        link.forwards = false;
-        for await (const status of stream(link.origin, "cluster/status", [{}], signal, credentials)) {
-            yield {member_id: status.cluster.header.member_id, status};
-        }
-    }
-}
-
-/**
  * @param {Link} link
  * @returns {Promise<string>} why the stream has ended
  */
@@ -167,8 +139,12 @@ async function listen(link) {
     let timer = setTimeout(() => attempt.abort(), SILENCE_MS);
     let count = 0;
     link.refusesToken = false;
+    // A browser has six HTTP/1.1 connections to a node for all its windows, and six more for requests without credentials.
+    const credentials = location.protocol === "http:" && !link.problem ? "omit" : "include";
     try {
-        for await (const {member_id: id, status, error} of reportsOf(link, attempt.signal)) {
+        /** @type {AsyncGenerator<{member_id: string, status?: Status, error?: string}>} */
+        const reports = stream(link.origin, "cluster/member/watch", [{}], attempt.signal, credentials);
+        for await (const {member_id: id, status, error} of reports) {
             if (link.feeds.size === 0) { // the first message is about the node itself
                 if (link.origin !== homeOrigin && cluster && status?.cluster.header.cluster_id !== cluster.header.cluster_id) {
                     return "the node belongs to another cluster";
@@ -238,7 +214,7 @@ const reachable = () => members().filter(member => mayConnect(member.client ?? "
 /** The addresses of the members for which the node that gets calls cannot speak. */
 function directOrigins() {
     const home = links.get(homeOrigin), current = links.get(connection.origin);
-    const speaksForAll = current?.forwards && ownStatus(current)?.cluster.leader_id;
+    const speaksForAll = current && ownStatus(current)?.cluster.leader_id;
     return reachable()
         .filter(member => !speaksForAll || current.feeds.get(member.id)?.problem)
         .filter(member => home?.problem || member.id !== home?.id)

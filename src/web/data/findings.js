@@ -3,7 +3,7 @@
 
 import {within} from "../lib/time.js";
 import {call} from "./api.js";
-import {ask, newOrigin, startedMembers} from "./nodes.js";
+import {ask, liveOrigin, startedMembers} from "./nodes.js";
 import {isRoot} from "./session.js";
 
 /** @typedef {{severity?: "WARNING" | "CRITICAL", name: string, node?: string, text: string, advice?: string}} Finding */
@@ -47,5 +47,5 @@ async function examine(member, signal) {
  */
 export async function loadFindings(signal) {
     const members = await Promise.all((await startedMembers(signal)).map(member => examine(member, signal)));
-    return (await call(newOrigin(), "cluster/diagnose", {members}, signal)).findings ?? [];
+    return (await call(liveOrigin(), "cluster/diagnose", {members}, signal)).findings ?? [];
 }

@@ -6,7 +6,7 @@ import {fromText} from "../lib/bytes.js";
 import {pause} from "../lib/time.js";
 import {call, read, write} from "./api.js";
 import {cluster as present} from "./cluster.js";
-import {newOrigin, untilStatus} from "./nodes.js";
+import {liveOrigin, untilStatus} from "./nodes.js";
 
 /** @typedef {import("./cluster.js").Cluster} Cluster */
 /** @typedef {{text: string, wait_for?: string} & Partial<Record<keyof typeof PATHS, any>>} Step  PlanStep of holdfast.proto */
@@ -33,7 +33,7 @@ export function declaration({cluster, members = [], wish}) {
  * @throws {Error} if the text is wrong
  */
 export async function makePlan(text) {
-    return (await call(newOrigin(), "cluster/plan", {text: btoa(fromText(text)), cluster: present})).steps ?? [];
+    return (await call(liveOrigin(), "cluster/plan", {text: btoa(fromText(text)), cluster: present})).steps ?? [];
 }
 
 /**

@@ -2,7 +2,7 @@
 // Adds up the answers of cluster/sizes.
 
 import {call} from "./api.js";
-import {newOrigin, startedMembers} from "./nodes.js";
+import {liveOrigin, startedMembers} from "./nodes.js";
 
 /** @typedef {{keys: number, live_bytes: number, history_rows: number, history_bytes: number}} Sum */
 /** @typedef {Sum & {name: string, folder: boolean}} Size */
@@ -36,7 +36,7 @@ export async function loadSizes({prefix, separator}, signal, onProgress) {
     let resume = "";
     await startedMembers(signal);
     do {
-        const answer = await call(newOrigin(), "cluster/sizes", {prefix: btoa(prefix), separator: btoa(separator), resume}, signal);
+        const answer = await call(liveOrigin(), "cluster/sizes", {prefix: btoa(prefix), separator: btoa(separator), resume}, signal);
         for (const size of answer.sizes ?? []) {
             if (open.at(-1)?.name !== atob(size.name)) {
                 open.push({...ZERO, name: atob(size.name), folder: Boolean(size.folder)});

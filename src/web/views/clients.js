@@ -3,7 +3,7 @@
 
 import {sum} from "../data/figures.js";
 import {rootLoader} from "../data/loader.js";
-import {askAll, newOrigin} from "../data/nodes.js";
+import {askAll, liveOrigin} from "../data/nodes.js";
 import {count, number} from "../lib/format.js";
 import {clientsOf, clientsTable} from "../parts/clients.js";
 import {commandButton} from "../parts/commands.js";
@@ -15,7 +15,7 @@ const RELOAD_MS = 2000;
 const LISTED_MAX = 500; // of each node; a search takes as many as a node gives
 
 const commands = () => [{title: "Connections (curl: one node only)", path: "/v3/cluster/clients", body: {}, words: ["clients"],
-    etcdctl: null, origin: newOrigin()}];
+    etcdctl: null, origin: liveOrigin()}];
 
 /** @type {import("../main.js").View} */
 export function clients({parameters, signal, draw}) {

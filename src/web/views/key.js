@@ -113,7 +113,7 @@ export function key({parameters, signal, draw}) {
     /** @param {number} revision */
     async function learnTime(revision) {
         times.set(revision, NaN);
-        times.set(revision, await timeOf(revision, signal).catch(() => NaN)); // an older cluster has no times
+        times.set(revision, await timeOf(revision, signal).catch(() => NaN));
         draw();
     }
 

@@ -40,8 +40,7 @@ function drain({id, name, draining}) {
     const verb = draining ? "Undrain" : "Drain";
     const text = draining ? `${name} may vote and lead again.` :
         `${name} gives up leadership, and any available standby takes over its vote. It still serves clients.`;
-    const warning = cluster?.upgrade?.release === "0.1" ? " Afterwards no member can be downgraded to holdfast 0.1." : "";
-    confirmAction({title: `${verb} ${name}?`, text: text + warning, verb},
+    confirmAction({title: `${verb} ${name}?`, text, verb},
         () => write("cluster/drain", {id, undo: draining}).then(() => `${name} is ${draining ? "no longer" : "being"} drained.`));
 }
 

@@ -3,7 +3,7 @@
 
 import {write} from "../data/api.js";
 import {members, onStatus} from "../data/cluster.js";
-import {newOrigin} from "../data/nodes.js";
+import {liveOrigin} from "../data/nodes.js";
 import {describe, partitionsLoader} from "../data/partitions.js";
 import {isRoot, mayManage} from "../data/session.js";
 import {END, parseKey, showKey} from "../lib/bytes.js";
@@ -22,11 +22,10 @@ const COUNTS = [["1"], ["3"], ["5"], ["7"]];
 const CHANGES_SHOWN = 10;
 
 /**
- * A node with holdfast 0.2 does not know the field `replicas`.
  * @param {object} request
  * @param {string} notice
  */
-const change = (request, notice) => write("cluster/partitions/change", request, newOrigin()).then(() => notice);
+const change = (request, notice) => write("cluster/partitions/change", request, liveOrigin()).then(() => notice);
 
 /** @param {Partition} part */
 const firstChangeWarning = part => part.name ? "" : " The cluster becomes partitioned, so its revisions will have gaps.";

@@ -2,7 +2,7 @@
 // #/sizes?prefix=&separator=: keys, live bytes and history by folder. A count reads every row, so it is repeated only on request.
 
 import {loader} from "../data/loader.js";
-import {newOrigin} from "../data/nodes.js";
+import {liveOrigin} from "../data/nodes.js";
 import {readable} from "../data/session.js";
 import {bytesOf, loadSizes} from "../data/sizes.js";
 import {prefixEnd, showKey} from "../lib/bytes.js";
@@ -24,7 +24,7 @@ function commandsOf({prefix, separator}) {
     return [{
         title: "Sizes (curl: the first part)", path: "/v3/cluster/sizes", body: {prefix: btoa(prefix), separator: btoa(separator)},
         words: ["du", ...separator === "/" ? [] : [`--separator=${separator}`], ...prefix ? asArgument(prefix) : []],
-        etcdctl: null, origin: newOrigin(),
+        etcdctl: null, origin: liveOrigin(),
     }];
 }
 

@@ -2,7 +2,7 @@
 // #/top?seconds=: the busiest users, addresses, prefixes and keys of the cluster.
 
 import {rootLoader} from "../data/loader.js";
-import {askAll, newOrigin} from "../data/nodes.js";
+import {askAll, liveOrigin} from "../data/nodes.js";
 import {showKey} from "../lib/bytes.js";
 import {h} from "../lib/dom.js";
 import {rate, size} from "../lib/format.js";
@@ -84,6 +84,6 @@ export function top({parameters, signal, draw}) {
     const body = {seconds: Number(span.chosen)};
     const loaded = rootLoader(signal, draw, () => askAll("load", body, signal), RELOAD_MS);
     const commands = () => [{title: "Load (curl: one node only)", path: "/v3/cluster/load", body,
-        words: ["top", `--last=${span.chosen}s`], etcdctl: null, origin: newOrigin()}];
+        words: ["top", `--last=${span.chosen}s`], etcdctl: null, origin: liveOrigin()}];
     return () => [heading("Top", span.render(), commandButton(commands)), whenLoaded(loaded, cards)];
 }

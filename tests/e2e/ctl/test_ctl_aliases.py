@@ -112,7 +112,7 @@ class Spellings(Base):
             self.assertIn("write -- before it", self.run_ctl(f"put b {value}")[2])
 
     def test_abbreviations_of_own_options_stay_valid(self):
-        for line in "get a --pref", "put b 1 --lea 0", "put b 1 --le=0", "get a --endpoint " + self.node.client_address:
+        for line in "get a --pref", "get a --endpoint " + self.node.client_address:
             self.ok(line)
 
     def test_completion_continues_after_an_alias_but_offers_none(self):

@@ -136,7 +136,6 @@ class Repairs(Case):
         self.assertEqual(value_at(node), [VALUE])
 
     def test_a_clean_exit_removes_the_image_of_a_scrub(self):
-        """After a rollback, holdfast 0.4 would leave it there."""
         cluster = self.start(1, "store = { scan_bytes_per_second = 1000; };")
         node = cluster["n1"]
         for i in range(20):

@@ -6,7 +6,7 @@ import socket
 
 from harness import conditions
 
-from harness import cluster as e2e, groups, released, users, web
+from harness import cluster as e2e, groups, users, web
 
 
 class Forwarding(conditions.Examined):
@@ -143,19 +143,6 @@ class Forwarding(conditions.Examined):
                 ("tell", {**own, "examine": {}}):
             self.assertIn("expected member_id, and one of the requests", self.post(path, body).text)
         self.assertIn("knows no member with that id", self.post("ask", {"member_id": 7, "examine": {}}).text)
-
-    def test_beside_0_3(self):
-        """Old members are asked at their own addresses, by an old and by a new holdfastctl."""
-        old = released.programs(released.V0_3, names=("holdfastd", "holdfastctl"))
-        n1, n2, n3 = self.prepare(e2e.Cluster(3))
-        n3.program = str(old / "holdfastd")
-        self.cluster.start()
-        for program in e2e.HOLDFASTCTL, str(old / "holdfastctl"):
-            for entry in n1, n3:
-                e2e.wait_until(lambda: e2e.run([program, "-e", entry.client_address, "doctor"])[1].startswith(
-                    "WARNING: upgrade_unfinished, 3 of 3 members examined"), f"{program} examines all through {entry.name}")
-        self.assertIn("runs a version before 0.4", self.post("ask", {"member_id": self.ids()["n3"], "examine": {}}).text)
-        self.assertEqual(self.post("ask", {"member_id": self.ids()["n2"], "examine": {}}).status, 200)
 
 
 if __name__ == "__main__":

@@ -178,6 +178,7 @@ class Calls(conditions.Examined):
     def test_a_member_that_knows_no_leader_or_lags_is_named(self):
         self.begin(election_timeout_ms=3000)
         leader, one, two = (self.examine(node) for node in (self.cluster.leader(), *self.cluster.followers()))
+        self.assertIn("does not serve linearizable reads: x.", self.diagnose(leader, one, dict(two, read_error="x"))["member_not_serving"])
         del two["facts"]["cluster"]["leader_id"]
         self.assertIn("has no leader", self.diagnose(leader, one, two)["member_not_serving"])
         seen = next(m for m in leader["facts"]["cluster"]["members"] if m["id"] == two["member_id"])

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 from harness import disks  # before gRPC starts threads
-from harness import cluster as e2e, ctl, groups, rpc, watching
+from harness import cluster as e2e, ctl, groups, watching
 from harness.kv_calls import ALL, FOUR, call, grant, keys_of, puts, refusal
 
 MIB = 1 << 20
@@ -224,18 +224,6 @@ class Care(unittest.TestCase):
         self.command(one, "cluster", "scale", "1")
         self.assertIn("voters: 1 wanted; 1 voter now\n", self.command(one, "cluster", "status"))
         wait_for_advice("'holdfastctl cluster scale auto' lets")
-
-    def test_a_command_says_that_it_ends_the_way_back(self):
-        """The server stands for a cluster whose upgrade is not finished. It refuses the commands themselves."""
-        types = rpc.proto("holdfast")
-        for level, release, member, warns in ((0, "0.1", "0.3.0", True), (0, "0.1", "0.1", False), (2, "0.2", "0.3.0", False)):
-            cluster = types.GetClusterResponse(upgrade={"feature_level": level, "release": release}, members=[{"version": member}])
-            answers = {"GetCluster": cluster, "GetPartitions": types.GetPartitionsResponse(partitions=[{}])}
-            server = ctl.Fake({f"/holdfast.v1.Cluster/{name}": lambda *_, answer=answer: iter([answer.SerializeToString()])
-                               for name, answer in answers.items()})
-            self.addCleanup(server.close)
-            for words in (["cluster", "drain", "n1"], ["partition", "split", "m"], ["role", "add", "readers"]):
-                self.assertEqual("no member can be downgraded to holdfast" in ctl.ctl(server.address, *words)[2], warns, words)
 
 
 if __name__ == "__main__":

@@ -517,6 +517,7 @@ static void rows_that_make_no_sense_are_corruption(void)
         char path[96];
         sqlite3 *db = NULL;
         fixture_start(&f);
+        fixture_agree_on(&f, FEATURE_LEVEL_0_1); /* its rows have no checksums */
         fixture_put(&f, "a", "1");
         fixture_flush(&f);
         fixture_close(&f);

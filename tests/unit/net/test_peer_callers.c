@@ -6,9 +6,9 @@
 
 #define SECOND UINT64_C(1000000)
 
-static const struct peer_hello original = {.boot_id = 1, .vouches = true, .call_id = 10};
-static const struct peer_hello booted = {.boot_id = 2, .vouches = true, .call_id = 20};
-static const struct peer_hello resumed = {.boot_id = 1, .vouches = true, .call_id = 30};
+static const struct peer_hello original = {.boot_id = 1, .call_id = 10};
+static const struct peer_hello booted = {.boot_id = 2, .call_id = 20};
+static const struct peer_hello resumed = {.boot_id = 1, .call_id = 30};
 static struct peer_callers c;
 
 /* The member is connected since second 1, and a caller arrives just afterwards. */

@@ -236,14 +236,17 @@ static void removed_members_stay_out(void)
 static void a_version_that_is_too_old_stays_out(void)
 {
     set_up();
-    configuration.feature_level = 1;
-    assert_refused(ERR_VERSION, "node 'n2' runs holdfast 0.1, but");
-    CU_ASSERT_PTR_NOT_NULL(strstr(why.sentence, "install holdfast 0.2 or later on node 'n2'"));
-    facts.expected = "n2"; /* the dialling side */
-    assert_refused(ERR_VERSION, "node 'n2' runs holdfast 0.1, but");
-    greeting.hello.feature_level = 1;
+    greeting.hello.is_too_old = true;
+    assert_refused(ERR_VERSION, "node 'n2' runs holdfast 0.1, which is too old");
+    greeting.hello.is_too_old = false;
+    strcpy(greeting.hello.release, "0.5.0");
+    greeting.hello.feature_level = configuration.feature_level = FEATURE_LEVEL_0_4;
     CU_ASSERT_EQUAL(check(NULL), OK);
-    greeting.hello.feature_level = 2;
+    configuration.feature_level = FEATURE_LEVEL_0_6;
+    assert_refused(ERR_VERSION, "install holdfast 0.6 or later on node 'n2'");
+    facts.expected = "n2"; /* the dialling side */
+    assert_refused(ERR_VERSION, "node 'n2' runs holdfast 0.5.0, but");
+    greeting.hello.feature_level = FEATURE_LEVEL_0_6 + 1;
     CU_ASSERT_EQUAL(check(NULL), OK);
 }
 
@@ -334,8 +337,6 @@ static void remembered_starts_count(void)
     CU_ASSERT_EQUAL(check(NULL), OK); /* the same start: this node has restarted, the other has not */
     greeting.hello.boot_number = 5;
     assert_refused(ERR_OLDER_FILES, "came with start 5 after start 6 was seen");
-    assert_refused(ERR_OLDER_FILES, "install holdfast 0.2 or later on it"); /* it runs 0.1, which only tries again */
-    greeting.hello.feature_level = FEATURE_LEVEL_0_2;
     assert_refused(ERR_OLDER_FILES, "older copy; it returns as a new member");
 }
 

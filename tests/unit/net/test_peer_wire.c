@@ -21,7 +21,7 @@ static struct peer_greeting some_greeting(void)
     g.hello.list_digest = 99;
     g.hello.empty = true;
     g.hello.feature_level = 258;
-    strcpy(g.hello.release, "0.2.0");
+    strcpy(g.hello.release, "0.6.0");
     strcpy(g.hello.zone, "west");
     g.hello.preference = -1;
     g.hello.answer_digest = 5;
@@ -414,16 +414,13 @@ static enum err greeting_error(const struct peer_greeting *g)
     return error;
 }
 
-/* The fields that holdfast 0.2 does not send: zone, priority, and what a node needs to create a cluster from DNS. */
-static size_t bytes_since_0_2(const struct peer_greeting *g)
-{
-    return 4 + strlen(g->hello.zone) + 1 + 1 + 8 + 4;
-}
+/* The fields from the traits on: what a node needs to create a cluster from DNS, and the id of the call. */
+enum { BYTES_FROM_TRAITS = 1 + 8 + 4 + 8 };
 
-/* Holdfast 0.1 also lacks the feature level, and the version with its length. */
+/* Holdfast 0.1 also lacks the feature level, the version, the zone and the priority. */
 static size_t bytes_since_0_1(const struct peer_greeting *g)
 {
-    return 2 + 4 + strlen(g->hello.release) + bytes_since_0_2(g);
+    return 2 + 4 + strlen(g->hello.release) + 4 + strlen(g->hello.zone) + 1 + BYTES_FROM_TRAITS;
 }
 
 static void greeting_cut_short(void)
@@ -431,27 +428,23 @@ static void greeting_cut_short(void)
     struct peer_greeting g = some_greeting(), got;
     struct buffer body = greeting_body(&g);
     for (size_t size = 0; size < body.size; size++) {
-        if (size != body.size - bytes_since_0_1(&g) && size != body.size - bytes_since_0_2(&g)) {
+        if (size != body.size - bytes_since_0_1(&g)) {
             CU_ASSERT_EQUAL(peer_greeting_decode(view_of(body.data, size), &got), ERR_TRUNCATED);
         }
     }
     buffer_free(&body);
 }
 
-static void greetings_of_older_versions_have_defaults(void)
+static void a_greeting_shows_a_release_that_is_too_old(void)
 {
     struct peer_greeting g = some_greeting(), got;
     struct buffer body = greeting_body(&g);
-    size_t size_0_1 = body.size - bytes_since_0_1(&g);
-    CU_ASSERT_EQUAL_FATAL(peer_greeting_decode(view_of(body.data, body.size - bytes_since_0_2(&g)), &got), OK);
-    g.hello.zone[0] = '\0';
-    g.hello.preference = 0;
-    g.hello.answer_digest = 0;
-    assert_greeting_equal(&g, &got);
-    CU_ASSERT_EQUAL_FATAL(peer_greeting_decode(view_of(body.data, size_0_1), &got), OK);
-    g.hello.feature_level = 0;
-    g.hello.release[0] = '\0';
-    assert_greeting_equal(&g, &got);
+    CU_ASSERT(peer_greeting_decode(view_of(body.data, body.size), &got) == OK && !got.hello.is_too_old);
+    body.data[body.size - BYTES_FROM_TRAITS] = 0; /* 0.4 has the level of 0.5, but neither its trait nor a call id */
+    CU_ASSERT(peer_greeting_decode(view_of(body.data, body.size - 8), &got) == OK && got.hello.is_too_old);
+    CU_ASSERT_STRING_EQUAL(got.hello.release, g.hello.release);
+    CU_ASSERT_EQUAL(peer_greeting_decode(view_of(body.data, body.size - bytes_since_0_1(&g)), &got), OK);
+    CU_ASSERT(got.hello.is_too_old && got.hello.release[0] == '\0');
     buffer_free(&body);
 }
 
@@ -460,6 +453,7 @@ static void greeting_of_the_future(void)
 {
     struct peer_greeting g = some_greeting(), got;
     struct buffer body = greeting_body(&g);
+    buffer_u64(&body, 0); /* it has no list of members */
     buffer_u64(&body, 123456);
     CU_ASSERT_EQUAL_FATAL(peer_greeting_decode(view_of(body.data, body.size), &got), OK);
     assert_greeting_equal(&g, &got);
@@ -540,5 +534,5 @@ SUITE("peer wire", TEST(greeting_round_trip), TEST(longest_greeting_fits), TEST(
       TEST(messages_round_trip), TEST(any_pieces), TEST(truncated_frame_waits), TEST(flipped_bits), TEST(oversize),
       TEST(frame_limit_when_writing), TEST(reserved_fields), TEST(other_protocols), TEST(garbage),
       TEST(promises_cost_nothing), TEST(memory_is_given_back), TEST(greeting_cut_short),
-      TEST(greetings_of_older_versions_have_defaults), TEST(greeting_of_the_future), TEST(greeting_malformed),
+      TEST(a_greeting_shows_a_release_that_is_too_old), TEST(greeting_of_the_future), TEST(greeting_malformed),
       TEST(greeting_wrong_bytes), TEST(refusal_is_disarmed))

@@ -16,6 +16,7 @@
 #include "../store/store_test.h"
 
 #include "base/sha256.h"
+#include "stream_digest.h"
 
 #define SECOND_US UINT64_C(1000000)
 #define STREAM    REQUEST_ID(0, 999)
@@ -117,7 +118,6 @@ static void receive_table(const struct rig *r, uint64_t last)
     struct fixture other;
     struct kv_incoming *in = NULL;
     struct kv_meta meta;
-    struct sha256 sum;
     uint8_t digest[SHA256_BYTES];
     fixture_start(&other);
     for (uint64_t i = 1; i <= last; i++) {
@@ -128,9 +128,9 @@ static void receive_table(const struct rig *r, uint64_t last)
     }
     fixture_flush(&other);
     struct bytes content = fixture_snapshot(&other);
-    sha256_start(&sum);
-    sha256_add(&sum, bytes_view(&content));
-    sha256_finish(&sum, digest);
+    struct stream_digest sum = {.is_page_sum = true};
+    stream_digest_add(&sum, bytes_view(&content));
+    stream_digest_finish(&sum, digest);
     const struct kv_incoming_source source = {.member = 7, .index = 1, .term = 1, .bytes = content.size};
     CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(r->folder, 0, 1, &source, &in), OK);
     CU_ASSERT_EQUAL(kv_incoming_write(in, 0, bytes_view(&content)), OK);

@@ -206,11 +206,13 @@ static void copies_and_encodings_are_equal(void)
     m.items[2].founder_count = 2;
     m.items[2].founders[0] = UINT64_MAX;
     m.items[2].founders[1] = 5;
+    m.items[2].first_level = 5;
     partition_map_copy(&m, &copy);
     CU_ASSERT_TRUE(partition_map_equal(&m, &copy));
     partition_map_encode(&m, &encoded);
     CU_ASSERT_EQUAL(partition_map_decode(view_of(encoded.data, encoded.size), &decoded), OK);
     CU_ASSERT_TRUE(partition_map_equal(&m, &decoded));
+    CU_ASSERT(encoded.data[0] == 3 && decoded.items[2].first_level == 5 && decoded.items[1].first_level == 0);
     CU_ASSERT_PTR_EQUAL(partition_map_of_group(&decoded, 2), &decoded.items[2]);
     CU_ASSERT_PTR_NULL(partition_map_of_group(&decoded, 4));
     copy.items[2].founders[1]++;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rules of placement.h, in a cluster of the five members n1 to n5, whose ids are their numbers. */
+#include "feature.h"
 #include "suite.h"
 
 #include "placement.h"
@@ -174,13 +175,13 @@ static void leaders_spread_and_then_stay(void)
                                            .ids = {1, 2, 3},
                                            .flags = {REPLICA_MAY_LEAD, REPLICA_MAY_LEAD, REPLICA_MAY_LEAD}};
     }
-    placement_spread(reports, 7, false, leaders);
+    placement_spread(reports, 7, leaders);
     for (size_t i = 0; i < 7; i++) {
         reports[i].leader = leaders[i];
         led[leaders[i]]++;
     }
     CU_ASSERT(leaders[0] == 1 && led[1] == 3 && led[2] == 2 && led[3] == 2);
-    placement_spread(reports, 7, false, leaders);
+    placement_spread(reports, 7, leaders);
     for (size_t i = 0; i < 7; i++) {
         CU_ASSERT_EQUAL(leaders[i], reports[i].leader);
     }
@@ -200,7 +201,7 @@ static void groups_of_all_members_follow_group_0(void)
     reports[2].flags[0] = REPLICA_VOTES;
     reports[3].flags[1] = 0;
     for (int look = 0; look < 2; look++) {
-        placement_spread(reports, 4, true, leaders);
+        placement_spread(reports, 4, leaders);
         CU_ASSERT(leaders[0] == 1 && leaders[1] == 1 && leaders[2] == 2 && leaders[3] == 3);
         for (size_t i = 0; i < 4; i++) {
             reports[i].leader = leaders[i];
@@ -239,6 +240,19 @@ static void a_returned_member_votes_for_its_zone_and_the_leader_stays(void)
     CU_ASSERT_STRING_EQUAL(next_with("vvvll", "5"), "vvvll");
 }
 
+/* Holdfast 0.5 begins every group at one fixed level, and cannot read a map that names another. */
+static void a_group_begins_at_the_level_of_the_cluster(void)
+{
+    struct partition p = {.group = 1};
+    place("vvv--", 0, "");
+    cluster.feature_level = FEATURE_LEVEL_0_4;
+    placement_found(&p, &cluster, NULL);
+    CU_ASSERT_EQUAL(p.first_level, 0);
+    cluster.feature_level = FEATURE_LEVEL_NEWEST;
+    placement_found(&p, &cluster, NULL);
+    CU_ASSERT_EQUAL(p.first_level, FEATURE_LEVEL_NEWEST);
+}
+
 static void a_first_map_is_even(void)
 {
     struct partition_map map = {0};
@@ -261,7 +275,7 @@ static void a_first_map_is_even(void)
 }
 
 SUITE("placement", TEST(votes_go_to_other_zones), TEST(a_first_map_is_even),
-      TEST(a_returned_member_votes_for_its_zone_and_the_leader_stays),
+      TEST(a_group_begins_at_the_level_of_the_cluster), TEST(a_returned_member_votes_for_its_zone_and_the_leader_stays),
       TEST(a_sick_member_leaves_the_lead_and_the_vote_to_sound_ones), TEST(a_move_adds_then_exchanges_then_removes),
       TEST(the_leader_hands_over_before_it_loses_its_vote), TEST(silence_never_shrinks_the_quorum),
       TEST(a_change_needs_a_sound_majority), TEST(a_group_follows_the_cluster),

@@ -8,10 +8,9 @@
 
 #define ROUND_TRIP_US 1000
 
-static struct cluster *led_by_1(size_t count, unsigned feature_level)
+static struct cluster *led_by_1(size_t count)
 {
     struct cluster *c = cluster_create(count, 1);
-    c->configuration.feature_level = feature_level;
     cluster_start_all(c);
     cluster_elect(c, 1);
     cluster_run(c, 2 * CLUSTER_HEARTBEAT_US);
@@ -44,7 +43,7 @@ static bool has_committed(struct cluster *c, uint64_t id, uint64_t index)
 
 static void a_follower_commits_before_the_leader(void)
 {
-    struct cluster *c = led_by_1(3, FEATURE_LEVEL_0_4);
+    struct cluster *c = led_by_1(3);
     uint64_t index = write_of_2(c);
     CU_ASSERT(has_committed(c, 2, index) && !has_committed(c, 1, index));
     deliver_all(c, 2, 1);
@@ -56,7 +55,7 @@ static void a_follower_commits_before_the_leader(void)
 static void both_disks_must_have_the_entry(void)
 {
     for (uint64_t slow = 1; slow <= 2; slow++) {
-        struct cluster *c = led_by_1(3, FEATURE_LEVEL_0_4);
+        struct cluster *c = led_by_1(3);
         cluster_disk_hold(c, slow, true);
         uint64_t index = write_of_2(c);
         CU_ASSERT_FALSE(has_committed(c, 2, index));
@@ -77,17 +76,12 @@ static void expect_no_early_commit(struct cluster *c)
 
 static void two_of_five_voters_are_no_quorum(void)
 {
-    expect_no_early_commit(led_by_1(5, FEATURE_LEVEL_0_4));
-}
-
-static void older_versions_get_no_offer(void)
-{
-    expect_no_early_commit(led_by_1(3, FEATURE_LEVEL_0_3));
+    expect_no_early_commit(led_by_1(5));
 }
 
 static void nothing_is_offered_while_the_members_change(void)
 {
-    struct cluster *c = led_by_1(3, FEATURE_LEVEL_0_4);
+    struct cluster *c = led_by_1(3);
     CU_ASSERT_EQUAL(cluster_change(c, 1, (uint64_t[]){1, 2, 0}, (uint64_t[]){3, 0}), OK);
     expect_no_early_commit(c);
 }
@@ -95,7 +89,7 @@ static void nothing_is_offered_while_the_members_change(void)
 /* The next leader has not said that its own disk has the entry. */
 static void an_offer_ends_with_its_term(void)
 {
-    struct cluster *c = led_by_1(3, FEATURE_LEVEL_0_4);
+    struct cluster *c = led_by_1(3);
     cluster_disk_hold(c, 2, true);
     uint64_t index = write_of_2(c);
     uint64_t term = cluster_status(c, 1).current_term;
@@ -116,7 +110,7 @@ static void an_offer_ends_with_its_term(void)
 /* Two disks do not commit an entry of an earlier term (Raft §5.4.2). */
 static void a_new_leader_offers_nothing(void)
 {
-    struct cluster *c = led_by_1(3, FEATURE_LEVEL_0_4);
+    struct cluster *c = led_by_1(3);
     CU_ASSERT_EQUAL(cluster_propose(c, 1, "x"), OK);
     cluster_settle(c);
     deliver_all(c, 1, 2);
@@ -140,7 +134,7 @@ static void a_new_leader_offers_nothing(void)
 /* Otherwise reads would wait for that disk. */
 static void nothing_is_offered_to_a_slow_disk(void)
 {
-    struct cluster *c = led_by_1(3, FEATURE_LEVEL_0_4);
+    struct cluster *c = led_by_1(3);
     replication_find(cluster_node(c, 1)->raft, 2)->disk_age_us = 10 * ROUND_TRIP_US;
     expect_no_early_commit(c);
 }
@@ -148,7 +142,7 @@ static void nothing_is_offered_to_a_slow_disk(void)
 static void reads_include_what_was_offered(void)
 {
     for (uint64_t reader = 1; reader <= 3; reader += 2) {
-        struct cluster *c = led_by_1(3, FEATURE_LEVEL_0_4);
+        struct cluster *c = led_by_1(3);
         cluster_disk_hold(c, 3, true);
         uint64_t index = write_of_2(c);
         size_t read = cluster_read(c, reader);
@@ -168,7 +162,7 @@ static void reads_include_what_was_offered(void)
 /* The offered entries are lost with the leader. In an idle cluster the next log never reaches their index. */
 static void a_read_asks_the_next_leader(void)
 {
-    struct cluster *c = led_by_1(3, FEATURE_LEVEL_0_4);
+    struct cluster *c = led_by_1(3);
     cluster_cut(c, 1, 2, true);
     for (size_t i = 0; i < 3; i++) {
         (void)write_of_2(c);
@@ -186,7 +180,6 @@ static void a_read_asks_the_next_leader(void)
 }
 
 SUITE("raft: early commit", TEST(a_follower_commits_before_the_leader), TEST(both_disks_must_have_the_entry),
-      TEST(two_of_five_voters_are_no_quorum), TEST(older_versions_get_no_offer),
-      TEST(nothing_is_offered_while_the_members_change), TEST(nothing_is_offered_to_a_slow_disk),
-      TEST(an_offer_ends_with_its_term), TEST(a_new_leader_offers_nothing), TEST(reads_include_what_was_offered),
-      TEST(a_read_asks_the_next_leader))
+      TEST(two_of_five_voters_are_no_quorum), TEST(nothing_is_offered_while_the_members_change),
+      TEST(nothing_is_offered_to_a_slow_disk), TEST(an_offer_ends_with_its_term), TEST(a_new_leader_offers_nothing),
+      TEST(reads_include_what_was_offered), TEST(a_read_asks_the_next_leader))

@@ -9,6 +9,7 @@
 #ifndef HOLDFAST_STORE_TEST_H
 #define HOLDFAST_STORE_TEST_H
 
+#include "store/log/log_schema.h"
 #include "kv_snapshot.h"
 #include "kv_table.h"
 #include "log_db.h"
@@ -279,6 +280,20 @@ static inline bool test_person_quit(struct test_person *p)
     (void)close(p->to);
     (void)close(p->from);
     return written && waitpid(p->pid, &status, 0) == p->pid && WIFEXITED(status) && WEXITSTATUS(status) == 0;
+}
+
+/* Creates a raft.db without entries in the format of holdfast 0.1, where each entry is a row. */
+static inline void test_log_make_0_1(const char *folder)
+{
+    char path[2 * TEST_PATH_MAX];
+    struct log_db *db = test_log_open(folder);
+    log_db_close(&db);
+    (void)snprintf(path, sizeof(path), "%.500s/raft.db", folder);
+    CU_ASSERT_TRUE_FATAL(test_sqlite3("", path,
+                                      "DROP VIEW log; DROP VIEW log_readable; DROP VIEW status; DROP TABLE log_rows;"
+                                      "DROP TABLE log_blocks; DROP TABLE log_start;" LOG_TABLE_ROWS(
+                                          "log") "PRAGMA user_version=2; PRAGMA incremental_vacuum",
+                                      NULL, 0));
 }
 
 #endif

@@ -70,6 +70,7 @@ static void wal_is_bounded_under_load(void)
     uint64_t wal_bytes_max = 0;
     struct db_figures figures;
     test_folder_make(folder);
+    test_log_make_0_1(folder);
     struct log_db *db = open_ready(folder);
     commit_many(db, &sequence, &last, 400, &wal_bytes_max); /* 40 MB */
     log_db_figures(db, &figures);
@@ -366,6 +367,7 @@ static void freed_room_is_given_back(void)
     struct db_figures before;
     struct db_figures after;
     test_folder_make(folder);
+    test_log_make_0_1(folder);
     (void)snprintf(path, sizeof(path), "%s/raft.db", folder);
     struct log_db *db = open_ready(folder);
     commit_many(db, &sequence, &last, 300, NULL); /* 30 MB */

@@ -170,6 +170,7 @@ static void failed_read_in_a_rollback(void)
                                          .application_id = 1,
                                          .format = 1,
                                          .first_format = 1,
+                                         .schema_format = 1,
                                          .schema = "CREATE TABLE t(v)"};
     fault_vfs_install();
     CU_ASSERT_EQUAL_FATAL(db_open(&db, &settings, &created, &problem), OK);
@@ -193,6 +194,7 @@ static void told_once(void)
 {
     char folder[TEST_PATH_MAX];
     test_folder_make(folder);
+    test_log_make_0_1(folder);
     fault_vfs_install();
     struct log_db *db = open_ready(folder);
     full_lines = 0;

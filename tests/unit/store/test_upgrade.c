@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A new file has the format of the first release. It gets a later one, in one transaction, when the cluster has agreed on
- * that. A file with an earlier format is refused.
+ * A file gets a later format, in one transaction, when the cluster has agreed on that. An upgraded file has the schema
+ * of a new one. A file from before the first release is refused.
  */
 #include "store_test.h"
 
@@ -95,9 +95,8 @@ static int system_rows_of(const char *folder)
 }
 
 /*
- * A file has the first release's format until the members have agreed on more. The transaction that records the
- * agreement raises the format. If any write of it fails, the next start finds the old format without the agreement, or
- * the new one with it.
+ * A new file gets the format of the first members that are written to it, also an old one. If any write of that
+ * transaction fails, the next start finds the file as it was, or the other format with the members.
  */
 static void kv_follows_level(unsigned level)
 {
@@ -110,7 +109,7 @@ static void kv_follows_level(unsigned level)
         struct kv_writer *w = kv_open(folder, &meta);
         CU_ASSERT_PTR_NOT_NULL_FATAL(w);
         kv_writer_close(&w);
-        CU_ASSERT_EQUAL(format_of(folder, "group-0/kv-0.db"), DB_FORMAT_0_1);
+        CU_ASSERT_EQUAL(format_of(folder, "group-0/kv-0.db"), DB_FORMAT_OF_NEW_FILES);
 
         fault_vfs_install();
         w = kv_open(folder, &meta);
@@ -131,7 +130,8 @@ static void kv_follows_level(unsigned level)
         CU_ASSERT_EQUAL(meta.configuration.feature_level, written ? level : 0);
         CU_ASSERT_EQUAL(meta.configuration.members[1].draining, written);
         kv_writer_close(&w);
-        CU_ASSERT_EQUAL(format_of(folder, "group-0/kv-0.db"), DB_FORMAT_0_1 + (written ? (int)level : 0));
+        CU_ASSERT_EQUAL(format_of(folder, "group-0/kv-0.db"),
+                        written ? DB_FORMAT_0_1 + (int)level : DB_FORMAT_OF_NEW_FILES);
         CU_ASSERT_EQUAL(system_rows_of(folder), written && level >= FEATURE_LEVEL_PARTITIONS ? 1 : 0);
         test_folder_remove(folder);
     }
@@ -145,12 +145,42 @@ static void kv_follows_the_agreed_level(void)
     }
 }
 
+/* Creates kv.db at the first level, and takes it to the newest. Returns a hash of its schema, without white space. */
+static void schema_after(unsigned first_level, char *out, size_t size)
+{
+    char folder[TEST_PATH_MAX], path[2 * TEST_PATH_MAX];
+    const unsigned levels[] = {first_level, FEATURE_LEVEL_NEWEST};
+    test_folder_make(folder);
+    for (size_t i = 0; i < ARRAY_COUNT(levels); i++) {
+        struct problem problem = {""};
+        struct kv_batch *b = batch_of_level(levels[i], i + 1);
+        CU_ASSERT_EQUAL(kv_writer_write_once(folder, 0, 0, b, &problem), OK);
+        kv_batch_free(&b);
+    }
+    (void)snprintf(path, sizeof(path), "%.500s/group-0/kv-0.db", folder);
+    CU_ASSERT_TRUE(test_sqlite3("-readonly", path,
+                                "SELECT hex(sha3(group_concat(replace(replace(sql, ' ', ''), char(34), ''))))"
+                                " FROM (SELECT sql FROM sqlite_master ORDER BY name)",
+                                out, size));
+    test_folder_remove(folder);
+}
+
+static void an_upgraded_table_has_the_schema_of_a_new_one(void)
+{
+    char of_new[80] = "", of_upgraded[80] = "";
+    schema_after(FEATURE_LEVEL_NEWEST, of_new, sizeof(of_new));
+    schema_after(FEATURE_LEVEL_0_2, of_upgraded, sizeof(of_upgraded));
+    CU_ASSERT_EQUAL(strlen(of_new), 64);
+    CU_ASSERT_STRING_EQUAL(of_upgraded, of_new);
+}
+
 /* An older version must refuse the log by its format before it meets an entry that it cannot read. */
 static void log_follows_level(unsigned level)
 {
     char folder[TEST_PATH_MAX];
     struct log_recovered found;
     test_folder_make(folder);
+    test_log_make_0_1(folder);
     struct log_db *db = test_log_open(folder);
     CU_ASSERT_EQUAL_FATAL(log_db_recover(db, 0, &kv_empty, &found), OK);
     log_recovered_free(&found);
@@ -196,7 +226,7 @@ static void the_log_shows_commands_with_a_given_revision(void)
     struct log_db *db = test_log_open(folder);
     CU_ASSERT_EQUAL_FATAL(log_db_recover(db, 0, &kv_empty, &found), OK);
     log_recovered_free(&found);
-    struct kv_batch *b = batch_of_level(FEATURE_LEVEL_PARTITIONS, 1);
+    struct kv_batch *b = batch_of_level(FEATURE_LEVEL_NEWEST, 1);
     configuration_encode(b->members, &encoded);
     struct entries *block = entries_create(2, encoded.size + sizeof(outer));
     const struct entry list[] = {
@@ -216,5 +246,6 @@ static void the_log_shows_commands_with_a_given_revision(void)
     test_folder_remove(folder);
 }
 
-SUITE("store: upgrade", TEST(kv_follows_the_agreed_level), TEST(log_follows_the_level_of_its_entries),
-      TEST(the_log_shows_commands_with_a_given_revision), TEST(format_1_is_refused))
+SUITE("store: upgrade", TEST(kv_follows_the_agreed_level), TEST(an_upgraded_table_has_the_schema_of_a_new_one),
+      TEST(log_follows_the_level_of_its_entries), TEST(the_log_shows_commands_with_a_given_revision),
+      TEST(format_1_is_refused))

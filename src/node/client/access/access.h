@@ -21,8 +21,7 @@
  *  3. CLIENT_AUTH arrives before any answer or event from a later state. A read is then checked and sent again.
  *  4. The answers of other groups may overtake CLIENT_AUTH. So a step names how far its node had applied group 0
  *     (access_checked_index). The group refuses it if users or roles have changed since, and the node catches up.
- *     The node catches up in advance for the first watcher or renewal of a stream, and while a member runs
- *     holdfast 0.2.
+ *     The node catches up in advance for the first watcher or renewal of a stream.
  *  5. The state machine does not check changes of members. For them the node always catches up first.
  *  6. A call that works without a leader may be allowed by an old copy. But the node catches up once after its start if
  *     it knows a leader and its disk works. And it waits for a leader while its rights are in doubt

@@ -161,7 +161,7 @@ void access_stamp(const struct client_actor *a, struct client_call *call)
     const struct command command = access_command(call);
     if (a->auth->enabled && command.op == COMMAND_AUTH) {
         auth_change_stamp(&call->step.command, a->auth->revision);
-    } else if (command.op == COMMAND_LEASE_REVOKE && !call->trusted && a->state.feature_level >= FEATURE_LEVEL_0_3) {
+    } else if (command.op == COMMAND_LEASE_REVOKE && !call->trusted) {
         stamp_revocation(a, call, command.lease_id);
     } else if (receipt_is_wanted(&command.receipt)) {
         stamp_receipt(a, call, command);
@@ -224,8 +224,7 @@ static bool needs_leader(const struct client_call *call, const struct need *need
 
 uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call)
 {
-    bool groups_check = a->routes.partitioned && a->state.feature_level >= FEATURE_LEVEL_0_3;
-    return groups_check && !call->trusted && !call->step.rights_outdated ? a->checked_index : 0;
+    return a->routes.partitioned && !call->trusted && !call->step.rights_outdated ? a->checked_index : 0;
 }
 
 /* Whether the node must catch up before it allows the call. That is so if an old copy of the users and roles could

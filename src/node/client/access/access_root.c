@@ -110,8 +110,6 @@ static void store_password(struct client_actor *a)
     text_copy(change.hash, sizeof(change.hash), r->own_hash);
     if (auth_user(a->auth, AUTH_ROOT) != NULL) {
         change.kind = AUTH_USER_PASSWORD;
-        /* This form raises the feature level, so below 0.4 it is used only where the old one has no effect. */
-        change.form_0_4 = a->state.feature_level >= FEATURE_LEVEL_0_4 || stored_hash(a)[0] == '\0';
     }
     propose(a, &change, reason_to_replace(a));
 }

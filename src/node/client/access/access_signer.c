@@ -14,20 +14,19 @@
 
 bool access_signer_is_missing(const struct client_actor *a)
 {
-    return a->token_keys.kind == TOKEN_SIMPLE && a->state.feature_level >= FEATURE_LEVEL_0_3 &&
-           auth_signer(a->auth, view_of(a->signer, sizeof(a->signer))) == NULL;
+    return a->token_keys.kind == TOKEN_SIMPLE && auth_signer(a->auth, view_of(a->signer, sizeof(a->signer))) == NULL;
 }
 
 void access_propose_change(struct client_actor *a, struct client_call *call, const struct auth_change *change)
 {
     struct buffer encoded = {0};
     struct auth_change formed = *change;
-    formed.form_0_3 = a->state.feature_level >= FEATURE_LEVEL_0_3;
-    uint16_t form = formed.form_0_3 ? COMMAND_FORM_0_3 : 0;
+    formed.form_0_3 = true;
+    formed.form_0_4 = change->kind == AUTH_USER_PASSWORD;
     auth_change_encode(&formed, &encoded);
     call_propose(a, call,
                  &(struct command){.op = COMMAND_AUTH,
-                                   .flags = formed.form_0_4 ? COMMAND_FORM_0_4 : form,
+                                   .flags = formed.form_0_4 ? COMMAND_FORM_0_4 : COMMAND_FORM_0_3,
                                    .second = view_of(encoded.data, encoded.size)});
     buffer_free(&encoded);
 }

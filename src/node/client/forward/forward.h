@@ -15,7 +15,7 @@
  * A client often reaches only one address, such as that of a load balancer. Tokens and passwords do not travel: the
  * target checks the rights again only if it has newer users and roles. There is no call that returns the facts of all
  * members at once, because it would be as slow as the slowest member. Clients still dial those members themselves that
- * the entry cannot reach, or that run a version before 0.4.
+ * the entry cannot reach.
  *
  * Invariants
  *  1. A call is sent once. If it or its answer is lost, AskMember and TellMember end at their deadline.

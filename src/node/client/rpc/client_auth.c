@@ -19,7 +19,6 @@ struct auth_call {
     struct auth_request request; /* points into the message */
     int64_t revision;            /* of the store, for the answer's header */
     bool announced;              /* this log-in has proposed the key that checks this node's tokens */
-    bool catches_up;             /* the node catches up before it proposes the new password */
 };
 
 static void auth_closed(struct client_actor *a, struct client_call *call)
@@ -54,31 +53,7 @@ static const struct auth_request *take_request(struct client_actor *a, struct cl
 static void propose_change(struct client_actor *a, struct client_call *call)
 {
     struct auth_call *state = call->state;
-    struct auth_change *change = &state->request.change;
-    change->form_0_4 = change->kind == AUTH_USER_PASSWORD && a->state.feature_level >= FEATURE_LEVEL_0_4;
-    state->catches_up = change->kind == AUTH_USER_PASSWORD && !change->form_0_4;
-    if (state->catches_up) {
-        call_catch_up(a, call, false);
-    } else {
-        access_propose_change(a, call, change);
-    }
-}
-
-/* Handles the reply to the change, or to the catching up before it. While the cluster is below the feature level of
- * 0.4, a new password is proposed in the form of 0.4 only if the user has none yet. Such a proposal raises the feature
- * level, or is refused. */
-static void change_reply(struct client_actor *a, struct client_call *call, const struct result *result)
-{
-    struct auth_call *state = call->state;
-    if (!state->catches_up) {
-        call_reply_bare(a, call, result);
-        return;
-    }
-    struct auth_change *change = &state->request.change;
-    const struct auth_user *user = auth_user(a->auth, change->user);
-    state->catches_up = false;
-    change->form_0_4 = user != NULL && user->hash[0] == '\0';
-    access_propose_change(a, call, change);
+    access_propose_change(a, call, &state->request.change);
 }
 
 static void change_message(struct client_actor *a, struct client_call *call, struct view message)
@@ -125,7 +100,7 @@ static void change_hashed(struct client_actor *a, struct client_call *call, cons
 const struct call_ops client_auth_change_ops = {.needs_leader = true,
                                                 .message = change_message,
                                                 .password = change_hashed,
-                                                .reply = change_reply,
+                                                .reply = call_reply_bare,
                                                 .closed = auth_closed};
 
 /* ---- questions ------------------------------------------------------------------------------------ */

@@ -9,17 +9,12 @@
 #include <stdio.h>
 #include <string.h>
 
-static const struct rpc_error level_too_low = {
-    GRPC_FAILED_PRECONDITION,
-    "holdfast: the cluster does not use the features of holdfast 0.3 yet ('holdfastctl cluster status' says why)"};
-static const struct rpc_error era_too_early = {
-    GRPC_FAILED_PRECONDITION, "holdfast: archived_era must be 0 until the cluster uses the features of holdfast 0.4"};
 static const struct rpc_error clock_unknown = {GRPC_UNAVAILABLE,
                                                "holdfast: this node has not compared its clock with the others yet"};
 static const struct rpc_error service_too_old = {
     GRPC_FAILED_PRECONDITION,
     "holdfast: a clock has jumped, so a backup service of holdfast 0.3 cannot continue the archive; "
-    "restart it with 0.4"};
+    "upgrade it"};
 static const struct rpc_error other_cluster = {GRPC_FAILED_PRECONDITION,
                                                "holdfast: the report is about another cluster"};
 static const struct rpc_error bad_report = {
@@ -41,15 +36,6 @@ static void ask(struct client_actor *a, struct client_call *call, struct view me
     call_query(a, call, &query);
 }
 
-static void query_refused(struct client_actor *a, struct client_call *call, enum err error)
-{
-    if (error == ERR_NOT_AGREED) {
-        call_fail(a, call, level_too_low);
-    } else {
-        call_fail_with(a, call, error);
-    }
-}
-
 /* ---- GetTimes ------------------------------------------------------------------------------------- */
 
 static void times_message(struct client_actor *a, struct client_call *call, struct view message)
@@ -69,7 +55,7 @@ static void times_reply(struct client_actor *a, struct client_call *call, const 
     call_answer_encoded(a, call, &message, size);
 }
 
-const struct call_ops client_get_times_ops = {.message = times_message, .reply = times_reply, .refused = query_refused};
+const struct call_ops client_get_times_ops = {.message = times_message, .reply = times_reply};
 
 /* ---- GetBackupState ------------------------------------------------------------------------------- */
 
@@ -90,8 +76,7 @@ static void state_reply(struct client_actor *a, struct client_call *call, const 
     call_answer_encoded(a, call, &message, size);
 }
 
-const struct call_ops client_get_backup_state_ops = {
-    .message = state_message, .reply = state_reply, .refused = query_refused};
+const struct call_ops client_get_backup_state_ops = {.message = state_message, .reply = state_reply};
 
 /* ---- ReportBackup --------------------------------------------------------------------------------- */
 
@@ -155,12 +140,8 @@ static void report_message(struct client_actor *a, struct client_call *call, str
     /* Only a service of holdfast 0.3 asks to become the active one without naming the cluster. After a clock has
      * jumped, the archive has stamps with an era (stamp.h), which that version would misread as times. */
     if (request.cluster_id == 0 && !request.call.has_report && a->state.archive_has_eras) {
-        tell_word(a, "it is of holdfast 0.3, and a clock has jumped; restart it with 0.4", true);
+        tell_word(a, "it is of holdfast 0.3, and a clock has jumped; upgrade it", true);
         call_fail(a, call, service_too_old);
-        return;
-    }
-    if (stamp_era(request.call.report.archived_ms) != 0 && a->state.feature_level < FEATURE_LEVEL_0_4) {
-        call_fail(a, call, era_too_early);
         return;
     }
     request.call.time_ms = client_clock_ms(a);

@@ -268,7 +268,7 @@ void keepalives_flush(struct client_actor *a)
     k->sent = MIN(k->count, KEEPALIVE_BATCH_MAX);
     k->until_us = a->now_us + a->request_timeout_us;
     k->patience_us = a->request_timeout_us >> KEEPALIVE_RETRIES_MAX;
-    send_batch(a, k, a->state.feature_level < FEATURE_LEVEL_0_3);
+    send_batch(a, k, false);
 }
 
 /* Answers have left the queue: refund their charge. */

@@ -314,7 +314,7 @@ static void put_key(struct client_actor *a, struct lock_waiter *w, bool may_use_
                             .failure_count = 1};
     ASSERT(!receipt_is_wanted(&w->receipt));
     /* Revoking our own lease removes the key whether or not the put happened. */
-    if (may_use_receipt && !w->lease_is_ours && a->state.feature_level >= FEATURE_LEVEL_0_4) {
+    if (may_use_receipt && !w->lease_is_ours) {
         w->receipt.request[0] = random_next(&a->random);
         w->receipt.request[1] = (checksum64(key) ^ a->state.member_id) | 1;
     }

@@ -109,11 +109,10 @@ const struct call_ops client_range_ops = {.message = range_message, .reply = ran
 static void stream_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     struct query query;
-    bool background = call->background && a->state.feature_level >= FEATURE_LEVEL_0_3;
     const struct kv_parts parts = {
-        .bytes_max = MIN(a->config.request_bytes_max, background ? BACKGROUND_PART_BYTES : UINT64_MAX),
+        .bytes_max = MIN(a->config.request_bytes_max, call->background ? BACKGROUND_PART_BYTES : UINT64_MAX),
         .first_pairs_max = STREAM_PAIRS_FIRST,
-        .background = background};
+        .background = call->background};
     enum err error = rpc_range_decode(message, &query);
     if (error != OK) {
         call_fail_with(a, call, error);

@@ -12,9 +12,6 @@
 static const struct rpc_error bad_resume = {GRPC_INVALID_ARGUMENT,
                                             "holdfast: resume must be empty, or the value from the previous "
                                             "response"};
-static const struct rpc_error old_replica = {
-    GRPC_FAILED_PRECONDITION,
-    "holdfast: some of these keys are on a member that runs holdfast 0.2, which cannot count sizes"};
 
 static void sizes_message(struct client_actor *a, struct client_call *call, struct view message)
 {
@@ -70,14 +67,4 @@ static void sizes_reply(struct client_actor *a, struct client_call *call, const 
     call_answer_encoded(a, call, &message, size);
 }
 
-static void sizes_refused(struct client_actor *a, struct client_call *call, enum err error)
-{
-    if (error == ERR_UNIMPLEMENTED) {
-        call_fail(a, call, old_replica);
-    } else {
-        call_fail_with(a, call, error);
-    }
-}
-
-const struct call_ops client_get_sizes_ops = {
-    .message = sizes_message, .reply = sizes_reply, .refused = sizes_refused, .timer = sizes_timer};
+const struct call_ops client_get_sizes_ops = {.message = sizes_message, .reply = sizes_reply, .timer = sizes_timer};

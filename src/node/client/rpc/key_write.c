@@ -36,7 +36,7 @@ int64_t key_write_left_s(const struct result *result)
 
 static void grant_lease(struct client_actor *a, struct client_call *call, struct key_write *w)
 {
-    const struct command grant = key_write_grant(a, key_of(w), MAX(w->request->ttl_s, 1));
+    const struct command grant = key_write_grant(a, key_of(w), w->request->ttl_s);
     w->step = WRITE_GRANTS_LEASE;
     call_propose(a, call, &grant);
 }
@@ -71,11 +71,7 @@ void key_write_begin(struct client_actor *a, struct client_call *call, struct ke
     const struct rest_request *r = w->request;
     ASSERT(r->ttl_s >= 0 && r->ttl_s <= SHARED_LEASE_TTL_MAX_S);
     w->left_s = -1;
-    if (a->state.feature_level < FEATURE_LEVEL_0_4 && (r->ttl_s > 0 || rest_write_is_of_0_4(r))) {
-        /* The grant makes group 0 raise the level, or is refused. A write without a TTL needs that, too: its group must
-         * not have receipts while an older node may lead a split or merge. */
-        grant_lease(a, call, w);
-    } else if (r->ttl_s > 0) {
+    if (r->ttl_s > 0) {
         w->step = WRITE_FINDS_LEASE;
         call_query(a, call,
                    &(struct query){.kind = QUERY_LEASE_SHARED, .group = group_of(a, key_of(w)), .ttl_s = r->ttl_s});
@@ -94,9 +90,7 @@ bool key_write_reply(struct client_actor *a, struct client_call *call, struct ke
             grant_lease(a, call, w);
             return false;
         }
-        if (w->request->ttl_s > 0) {
-            w->request->lease = result->leases[0].id;
-        }
+        w->request->lease = result->leases[0].id;
         propose(a, call, w, WRITE_WRITES);
         return false;
     case WRITE_WRITES:

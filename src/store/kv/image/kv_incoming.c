@@ -8,8 +8,7 @@
  * break may be a restart of this process: kv-<n>.db-part records whose copy the unfinished file is.
  *
  * The file is synced from time to time, so that no other sync has to wait for much of it. The part file then records
- * the size and the page sum, so the transfer resumes there even after a power cut. A sender before 0.5 uses SHA-256,
- * for which the file is read again. If a power cut lost some of it, the digest fails and the transfer starts over.
+ * the size and the page sum, so the transfer resumes there even after a power cut.
  */
 #include "store/sqlite/db.h"
 
@@ -22,8 +21,7 @@
 
 #include <string.h>
 
-#define KV_INCOMING_CACHE_KIB  256
-#define KV_INCOMING_READ_BYTES ((size_t)65536)
+#define KV_INCOMING_CACHE_KIB 256
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define KV_INCOMING_SYNC_BYTES (UINT64_C(32) << 20)
 #else /* the simulator: small files */
@@ -42,8 +40,7 @@ struct kv_incoming {
 
 /* ---- the beginning of a copy ------------------------------------------------------------------------- */
 
-/* The part file. Versions before 0.5 read and write only the first four fields and a checksum of them, so they do not
- * resume a transfer of this version, nor the reverse. */
+/* The part file. is_page_sum is always 1; a transfer that was begun with another digest is not resumed. */
 struct part {
     uint64_t member, index, term, bytes, is_page_sum;
     uint64_t synced, page_sum;
@@ -56,7 +53,7 @@ static struct part part_of(const struct kv_incoming_source *source, uint64_t syn
                         .index = source->index,
                         .term = source->term,
                         .bytes = source->bytes,
-                        .is_page_sum = source->is_page_sum,
+                        .is_page_sum = 1,
                         .synced = synced,
                         .page_sum = page_sum};
     part.checksum = checksum64(view_of(&part, offsetof(struct part, checksum)));
@@ -95,23 +92,9 @@ static enum err resume(struct kv_incoming *in, const struct part *part)
     if (error != OK || size > in->source.bytes || size < part->synced) {
         return error;
     }
-    if (in->source.is_page_sum) {
-        in->received = in->synced = part->synced;
-        in->digest.page_sum = part->page_sum;
-        return vfs_file_truncate(in->file, part->synced); /* so that check_room does not count the rest twice */
-    }
-    uint8_t *block = mem_alloc(KV_INCOMING_READ_BYTES);
-    while (error == OK && in->received < size) {
-        uint64_t left = size - in->received;
-        size_t piece = left < KV_INCOMING_READ_BYTES ? (size_t)left : KV_INCOMING_READ_BYTES;
-        error = vfs_file_read(in->file, in->received, block, piece);
-        if (error == OK) {
-            stream_digest_add(&in->digest, view_of(block, piece));
-            in->received += piece;
-        }
-    }
-    mem_free(block);
-    return error;
+    in->received = in->synced = part->synced;
+    in->digest.page_sum = part->page_sum;
+    return vfs_file_truncate(in->file, part->synced); /* so that check_room does not count the rest twice */
 }
 
 /* Opens the file with the bytes that have come from this source before, or else an empty one. */
@@ -166,7 +149,7 @@ enum err kv_incoming_begin(const char *data_dir, uint32_t group, uint64_t genera
     struct kv_incoming *in = mem_zalloc(sizeof(*in));
     in->generation = generation;
     in->source = *source;
-    in->digest.is_page_sum = source->is_page_sum;
+    in->digest.is_page_sum = true;
     enum err error = open_file(in, data_dir, group);
     if (error == OK) {
         error = check_room(in, data_dir);

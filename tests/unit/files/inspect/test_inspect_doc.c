@@ -46,7 +46,7 @@ static struct kv_writer *make_table(const char *folder)
     b->members = mem_zalloc(sizeof(*b->members));
     b->members->cluster_id = 5;
     b->members->count = 1;
-    b->members->feature_level = FEATURE_LEVEL_0_3;
+    b->members->feature_level = FEATURE_LEVEL_NEWEST;
     b->members->members[0].id = 4711;
     b->members->members[0].voter_incoming = true;
     b->members->members[0].voter_outgoing = true;

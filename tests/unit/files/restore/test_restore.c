@@ -56,10 +56,12 @@ static void source_copy(struct source *s, const struct fixture *f)
     (void)sqlite3_close(db);
 }
 
+/* A backup of holdfast 0.1, which tests can change with SQL. */
 static void source_make(struct source *s)
 {
     struct fixture f;
     fixture_start(&f);
+    fixture_agree_on(&f, FEATURE_LEVEL_0_1);
     fill(&f);
     source_copy(s, &f);
     fixture_end(&f);
@@ -200,37 +202,18 @@ static void a_lease_has_its_whole_time_again(void)
     source_remove(&s);
 }
 
-/* Tables of a later format stay as they are, and an older holdfast refuses them. */
-static void the_feature_level_stays(void)
+static void a_restored_cluster_has_the_newest_level(void)
 {
-    struct source s, later;
+    struct source s;
     struct restored done;
     struct fixture f;
-    struct bytes table = {0};
     struct problem problem = {""};
     source_make(&s);
-    source_make(&later);
     CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, &problem), OK);
-    CU_ASSERT_EQUAL(done.kv.configuration.feature_level, 0);
-    check_node(&s, &done, &f); /* the cluster agrees on the newest level */
-    struct kv_batch *batch = mem_zalloc(sizeof(*batch));
-    done.kv.configuration.feature_level = FEATURE_LEVEL_NEWEST;
-    batch->members = mem_dup(&done.kv.configuration, sizeof(done.kv.configuration));
-    batch->applied_index = done.kv.applied_index + 1;
-    batch->applied_term = done.kv.applied_term;
-    batch->revision = done.kv.revision;
-    CU_ASSERT_EQUAL(kv_writer_write(f.writer, batch), OK);
-    kv_batch_free(&batch);
-    fixture_close(&f);
-    CU_ASSERT_TRUE(test_file_read(s.data_dir, "group-0/kv-0.db", &table));
-    test_file_write(later.folder, "backup.db", bytes_view(&table));
-    CU_ASSERT_EQUAL_FATAL(restore(&later, 0, &done, &problem), OK);
     CU_ASSERT_EQUAL(done.kv.configuration.feature_level, FEATURE_LEVEL_NEWEST);
-    check_node(&later, &done, &f);
+    check_node(&s, &done, &f);
     fixture_close(&f);
-    bytes_free(&table);
     source_remove(&s);
-    source_remove(&later);
 }
 
 /* Alone, a group lacks the keys of the others, and would give out their revisions again (trap P41). */
@@ -631,8 +614,8 @@ static void a_store_of_another_cluster(void)
 }
 
 SUITE("files: restore", TEST(everything_carries_over), TEST(a_lease_has_its_whole_time_again), TEST(a_raised_revision),
-      TEST(the_feature_level_stays), TEST(trap_41_one_group_of_several_is_refused), TEST(a_plain_copy_of_a_table),
-      TEST(wrong_files_have_words_of_their_own), TEST(a_key_without_a_value), TEST(killed_at_any_write),
-      TEST(a_failing_disk_leaves_nothing), TEST(a_directory_that_is_not_empty),
+      TEST(a_restored_cluster_has_the_newest_level), TEST(trap_41_one_group_of_several_is_refused),
+      TEST(a_plain_copy_of_a_table), TEST(wrong_files_have_words_of_their_own), TEST(a_key_without_a_value),
+      TEST(killed_at_any_write), TEST(a_failing_disk_leaves_nothing), TEST(a_directory_that_is_not_empty),
       TEST(other_nodes_and_hidden_files_stay_in_the_directory), TEST(a_backup_put_there_by_hand),
       TEST(a_store_of_another_cluster))

@@ -303,6 +303,11 @@ static void no_lease_is_renewed_while_the_rights_are_in_doubt(void)
     CHANGE(AUTH_ENABLE);
     answer(p.actors.raft, QUERY_REVISION, NULL);
     caller_expect(&c, id, WRONG_TOKEN);
+    struct command command;
+    struct bytes keep = {0};
+    CU_ASSERT_NOT_EQUAL_FATAL(port_take_propose(&p, &command, &keep), 0); /* only the key for the node's tokens */
+    CU_ASSERT_EQUAL(command_innermost(bytes_view(&keep)).data[1], COMMAND_AUTH);
+    bytes_free(&keep);
     CU_ASSERT_EQUAL(p.actors.raft->count, 0);
     end();
 }

@@ -42,18 +42,26 @@ struct batch {
     int64_t ids[16];
 };
 
+/* The next proposal. A read for a batch before it does not succeed, so that the batch is proposed. */
 static struct batch take_batch(struct fixture *f)
 {
     struct command c;
-    struct bytes bytes;
-    struct batch b = {.request = take_propose(f, &c, &bytes)};
+    struct msg *m = witness_take(&f->raft);
+    while (m->kind == RAFT_READ) {
+        reply_result(f, ((struct read_request *)m)->request_id, result_create());
+        msg_free_base(&m);
+        m = witness_take(&f->raft);
+    }
+    CU_ASSERT_EQUAL_FATAL(m->kind, RAFT_PROPOSE);
+    struct batch b = {.request = ((struct raft_propose *)m)->request_id};
+    CU_ASSERT_EQUAL(command_decode(bytes_view(&((struct raft_propose *)m)->command), &c), OK);
     CU_ASSERT_EQUAL_FATAL(c.op, COMMAND_LEASE_KEEPALIVE);
     b.count = command_id_count(&c);
     CU_ASSERT_TRUE_FATAL(b.count <= ARRAY_COUNT(b.ids));
     for (size_t i = 0; i < b.count; i++) {
         b.ids[i] = command_id_at(&c, i);
     }
-    bytes_free(&bytes);
+    msg_free_base(&m);
     return b;
 }
 
@@ -456,22 +464,12 @@ static void malformed_questions_end_the_stream(void)
     fixture_end(&f);
 }
 
-static void enable_renewal_by_read(struct fixture *f)
-{
-    struct client_state *state = MSG_NEW(struct client_state, CLIENT_STATE, NULL);
-    state->leader_id = 20;
-    state->feature_level = FEATURE_LEVEL_0_3;
-    state->member_id = 20;
-    ACTOR_SEND(f->client, state);
-}
-
 /* Trap 53. The read succeeds, does not succeed, and is refused. */
 static void only_a_read_that_succeeds_spares_the_log(void)
 {
     static const int64_t ids[] = {3, 5, 7};
     struct fixture f;
     fixture_start(&f, (struct fixture_options){0});
-    enable_renewal_by_read(&f);
     struct link l = link_open(&f);
     int32_t stream = stream_open(&l);
     for (size_t i = 0; i < ARRAY_COUNT(ids); i++) {
@@ -499,7 +497,6 @@ static void a_failed_overdue_read_waits_for_its_retry(void)
     for (size_t i = 0; i < ARRAY_COUNT(errors); i++) {
         struct fixture f;
         fixture_start(&f, (struct fixture_options){.request_timeout_ms = 8000});
-        enable_renewal_by_read(&f);
         struct link l = link_open(&f);
         int32_t stream = stream_open(&l);
         ask(&l, stream, 1);

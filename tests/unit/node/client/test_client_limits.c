@@ -475,9 +475,13 @@ static void batches_of_keepalives_keep_a_pace(void)
         caller_run(&c);
         if (i > 0) {
             port_wait(&p, p.now_us + 1999);
-            CU_ASSERT_EQUAL(port_take_propose(&p, &command, &keep), 0);
+            CU_ASSERT_EQUAL(p.actors.raft->count, 0);
             port_wait(&p, p.now_us + 1);
         }
+        struct read_request *read = (struct read_request *)harness_find(p.actors.raft, RAFT_READ);
+        CU_ASSERT_PTR_NOT_NULL_FATAL(read);
+        port_reply(&p, read->request_id, result_create()); /* it does not succeed */
+        MSG_FREE(read);
         uint64_t request = port_take_propose(&p, &command, &keep);
         CU_ASSERT_NOT_EQUAL_FATAL(request, 0);
         CU_ASSERT_EQUAL(command.op, COMMAND_LEASE_KEEPALIVE);

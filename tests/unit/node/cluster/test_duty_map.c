@@ -16,26 +16,17 @@ static void make_partitions(void)
     bytes_free(&p.from);
 }
 
-/* A node whose configuration has partitions. level: the one that the cluster uses. */
-static void start_at(struct raft_harness *h, size_t members, size_t voters, unsigned level)
+/* A node whose configuration has partitions. */
+static void start(struct raft_harness *h, size_t members, size_t voters)
 {
     make_partitions();
     raft_harness_create(h, members, voters);
     h->raft->config.partitions = &partitions;
-    h->raft->own.feature_level = FEATURE_LEVEL_PARTITIONS;
-    h->raft->boot->configuration.feature_level = level;
     harness_started(h->actor, h->now_us);
     for (uint64_t node = 2; node <= members; node++) {
-        struct peer_hello hello = raft_harness_hello(node);
-        hello.feature_level = FEATURE_LEVEL_PARTITIONS;
-        raft_harness_up_as(h, node, &hello);
+        raft_harness_up(h, node);
     }
     raft_harness_round(h);
-}
-
-static void start(struct raft_harness *h, size_t members, size_t voters)
-{
-    start_at(h, members, voters, FEATURE_LEVEL_PARTITIONS);
 }
 
 static void finish(struct raft_harness *h)
@@ -123,24 +114,5 @@ static void keys_stay_in_group_0(void)
     finish(&h);
 }
 
-/* n3 runs an older version, which could not read the map. It is upgraded. */
-static void all_members_must_know_partitions(void)
-{
-    struct raft_harness h;
-    start_at(&h, 3, 3, FEATURE_LEVEL_0_1);
-    struct peer_hello hello = raft_harness_hello(3);
-    hello.feature_level = FEATURE_LEVEL_0_1;
-    raft_harness_up_as(&h, 3, &hello);
-    lead(&h);
-    raft_harness_run(&h, 3 * HARNESS_SECOND);
-    CU_ASSERT_EQUAL(h.command_count, 0);
-    CU_ASSERT_TRUE(h.raft->duties->map_delay_logged);
-    hello.feature_level = FEATURE_LEVEL_PARTITIONS;
-    raft_harness_up_as(&h, 3, &hello);
-    raft_harness_run(&h, 4 * HARNESS_SECOND);
-    CU_ASSERT_TRUE(h.command_count > 0);
-    finish(&h);
-}
-
 SUITE("raft map", TEST(the_first_leader_proposes_the_map), TEST(clients_wait_for_the_map),
-      TEST(the_proposal_is_repeated), TEST(keys_stay_in_group_0), TEST(all_members_must_know_partitions))
+      TEST(the_proposal_is_repeated), TEST(keys_stay_in_group_0))

@@ -647,8 +647,8 @@ static void the_declared_only(void)
     raft_harness_ask(&h, 1, 60 * HARNESS_SECOND, &add);
     raft_harness_run(&h, 3 * HARNESS_SECOND);
     CU_ASSERT_EQUAL(raft_harness_told(&h, 1), OK);
-    CU_ASSERT_TRUE_FATAL(place_of(&h, 4) >= 0);
-    CU_ASSERT_EQUAL(raft_harness_members(&h)->members[place_of(&h, 4)].added_as, 55);
+    int at = configuration_find_joined(raft_harness_members(&h), HARNESS_ID(4));
+    CU_ASSERT_TRUE(at >= 0 && raft_harness_members(&h)->members[at].id == 55);
     CU_ASSERT_EQUAL(raft_harness_members(&h)->declared_count, 0);
     raft_harness_destroy(&h);
 }

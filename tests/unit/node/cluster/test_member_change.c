@@ -89,18 +89,16 @@ static void nobody_comes_under_a_declared_id(void)
     CU_ASSERT_EQUAL(ask(&w, admission(53, "n9", "h9:1")), OK);
     CU_ASSERT_EQUAL(after.members[3].added_as, 52);
     w.c = after;
-    CU_ASSERT_EQUAL(ask(&w, admission(52, "n8", "h8:1")), ERR_ID_REUSED);
+    CU_ASSERT_EQUAL(ask(&w, admission(52, "n8", "h8:1")), OK); /* that member exists, so nothing changes */
+    CU_ASSERT_TRUE(after.count == 4 && configuration_find_name(&after, "n8") < 0);
 }
 
-/* Rule 6. Nodes of 0.2 cannot take another id. A repeated request changes nothing. */
+/* Rule 6. A repeated request changes nothing. */
 static void a_declared_member_keeps_its_id(void)
 {
     struct world w;
     make(&w, 3, 3);
     w.c.declared[w.c.declared_count++] = (struct declared_member){.id = 52, .peer = "h9:1"};
-    CU_ASSERT_EQUAL(ask(&w, admission(53, "n9", "h9:1")), OK);
-    CU_ASSERT_TRUE(after.members[3].id == 53 && after.members[3].joined_as == 0);
-    w.c.feature_level = FEATURE_LEVEL_0_3;
     for (int i = 0; i < 2; i++) {
         CU_ASSERT_EQUAL(ask(&w, admission(53, "n9", "h9:1")), OK);
         CU_ASSERT_TRUE(after.count == 4 && after.members[3].id == 52 && after.members[3].joined_as == 53);
@@ -202,10 +200,10 @@ static void what_was_added_is_bound_when_it_comes(void)
     CU_ASSERT_EQUAL(after.declared_count, 0);
     int at = member_change_find(&after, 50);
     CU_ASSERT_TRUE_FATAL(at >= 0);
-    CU_ASSERT_EQUAL(after.members[at].id, 7);
+    CU_ASSERT_EQUAL(after.members[at].joined_as, 7);
     w.c = after;
     CU_ASSERT_EQUAL(ask(&w, with_peer(MEMBER_REMOVE, 50, "")), OK);
-    CU_ASSERT_TRUE(configuration_find(&after, 7) < 0);
+    CU_ASSERT_TRUE(member_change_find(&after, 50) < 0);
 }
 
 static void a_learner_added_raises_no_voters(void)
@@ -329,9 +327,6 @@ static void a_member_is_drained_and_taken_back(void)
     CU_ASSERT_FALSE(after.members[1].draining);
     r.name[1] = '9';
     CU_ASSERT_EQUAL(ask(&w, r), ERR_MEMBER_NOT_FOUND);
-    CU_ASSERT_EQUAL(member_request_feature_level(&r), FEATURE_LEVEL_0_2);
-    r.action = MEMBER_REPLACE;
-    CU_ASSERT_EQUAL(member_request_feature_level(&r), FEATURE_LEVEL_0_1);
 
     w.c.members[3].draining = true; /* n4, the only standby, does not take the place of a removed voter */
     const struct member_request removal = {.action = MEMBER_REMOVE, .id = 1};

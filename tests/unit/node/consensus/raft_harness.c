@@ -67,6 +67,7 @@ void raft_harness_create_log(struct raft_harness *h, size_t members, size_t vote
                                          .boot_number = 1,
                                          .cluster_id = cluster ? HARNESS_CLUSTER : 0,
                                          .empty = !cluster,
+                                         .feature_level = FEATURE_LEVEL_OLDEST,
                                          .list_digest = config_members_digest(c)};
     memcpy(settings.hello.name, c->node, sizeof(settings.hello.name));
     settings.boot = (struct raft_boot){.id = HARNESS_ID(1),
@@ -83,6 +84,7 @@ void raft_harness_create_log(struct raft_harness *h, size_t members, size_t vote
         struct configuration *configuration = &settings.configuration;
         configuration->cluster_id = HARNESS_CLUSTER;
         configuration->policy.heal_after_s = POLICY_HEAL_AFTER_S;
+        configuration->feature_level = FEATURE_LEVEL_OLDEST;
         configuration->count = members;
         for (size_t i = 0; i < members; i++) {
             struct member *m = &configuration->members[i];
@@ -155,8 +157,11 @@ void raft_harness_receive_data(struct raft_harness *h, enum raft_message_type ty
 
 struct peer_hello raft_harness_hello(uint64_t node)
 {
-    struct peer_hello hello = {
-        .member_id = HARNESS_ID(node), .boot_id = 20 + node, .boot_number = 1, .cluster_id = HARNESS_CLUSTER};
+    struct peer_hello hello = {.member_id = HARNESS_ID(node),
+                               .boot_id = 20 + node,
+                               .boot_number = 1,
+                               .cluster_id = HARNESS_CLUSTER,
+                               .feature_level = FEATURE_LEVEL_OLDEST};
     harness_name(hello.name, sizeof(hello.name), node);
     harness_address(hello.peer, sizeof(hello.peer), node, 2380);
     harness_address(hello.client, sizeof(hello.client), node, 2379);
@@ -499,7 +504,6 @@ void raft_harness_start_group(struct raft_harness *h, uint32_t group, size_t mem
     h->actors.group = group;
     h->raft->revisions.on = true;
     h->actors.groups = h->actors.first_raft; /* gets nothing from the raft actor */
-    h->raft->boot->configuration.feature_level = FEATURE_LEVEL_PARTITIONS;
     harness_start(h, members);
 }
 

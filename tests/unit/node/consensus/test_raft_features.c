@@ -28,21 +28,21 @@ static const char *waits_for(const struct raft_harness *h)
     return report.waits_for;
 }
 
-/* This node leads three and understands level 1. The others announce nothing. After a minute in which no request needed
+/* This node leads three and runs this version, and the others the one before. After a minute in which no request needed
  * it, the level rises. */
 static void lead_upgraded(struct raft_harness *h)
 {
     raft_harness_lead(h, 3, 3);
-    h->raft->own.feature_level = 1;
+    h->raft->own.feature_level = FEATURE_LEVEL_NEWEST;
     h->raft->config.finish_upgrade_after_s = 60;
     raft_harness_run(h, 3 * HARNESS_SECOND);
-    CU_ASSERT_EQUAL(in_use(h), 0);
+    CU_ASSERT_EQUAL(in_use(h), FEATURE_LEVEL_OLDEST);
 }
 
-/* A command of the first format after that of version 0.1. */
+/* A command of the newest level. */
 static void propose_new(struct raft_harness *h, uint64_t number)
 {
-    static const uint8_t content[COMMAND_HEADER_BYTES] = {COMMAND_FORMAT_0_1 + 1};
+    static const uint8_t content[COMMAND_HEADER_BYTES] = {COMMAND_FORMAT_0_1 + FEATURE_LEVEL_NEWEST};
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
     m->request_id = REQUEST_ID(0, number);
     m->deadline_us = h->now_us + 60 * HARNESS_SECOND;
@@ -56,23 +56,23 @@ static void the_level_waits_for_all_members(void)
     struct raft_harness h;
     lead_upgraded(&h);
     CU_ASSERT_STRING_EQUAL(waits_for(&h), "n2 runs an older version: upgrade it");
-    announce(&h, 2, 1);
+    announce(&h, 2, FEATURE_LEVEL_NEWEST);
     raft_harness_run(&h, 70 * HARNESS_SECOND);
-    CU_ASSERT_EQUAL(in_use(&h), 0);
-    announce(&h, 3, 1);
+    CU_ASSERT_EQUAL(in_use(&h), FEATURE_LEVEL_OLDEST);
+    announce(&h, 3, FEATURE_LEVEL_NEWEST);
     CU_ASSERT_STRING_EQUAL(waits_for(&h), "");
     raft_harness_run(&h, 50 * HARNESS_SECOND);
-    CU_ASSERT_EQUAL(in_use(&h), 0);
+    CU_ASSERT_EQUAL(in_use(&h), FEATURE_LEVEL_OLDEST);
     raft_harness_down(&h, 3);
     raft_harness_run(&h, 20 * HARNESS_SECOND); /* it may be going back to the earlier version */
-    CU_ASSERT_EQUAL(in_use(&h), 0);
+    CU_ASSERT_EQUAL(in_use(&h), FEATURE_LEVEL_OLDEST);
     CU_ASSERT_PTR_NOT_NULL(strstr(waits_for(&h), "n3 is not connected"));
-    announce(&h, 3, 1);
+    announce(&h, 3, FEATURE_LEVEL_NEWEST);
     raft_harness_run(&h, 50 * HARNESS_SECOND);
-    CU_ASSERT_EQUAL(in_use(&h), 0);
+    CU_ASSERT_EQUAL(in_use(&h), FEATURE_LEVEL_OLDEST);
     raft_harness_run(&h, 20 * HARNESS_SECOND);
-    CU_ASSERT_EQUAL(in_use(&h), 1);
-    CU_ASSERT_EQUAL(raft_harness_members(&h)->feature_level, 1);
+    CU_ASSERT_EQUAL(in_use(&h), FEATURE_LEVEL_NEWEST);
+    CU_ASSERT_EQUAL(raft_harness_members(&h)->feature_level, FEATURE_LEVEL_NEWEST);
     raft_harness_destroy(&h);
 }
 
@@ -83,8 +83,8 @@ static void a_command_is_refused_or_raises_the_level(void)
     propose_new(&h, 1);
     CU_ASSERT_EQUAL(raft_harness_told(&h, 1), ERR_NOT_AGREED);
     CU_ASSERT_EQUAL(h.command_count, 0);
-    announce(&h, 2, 1);
-    announce(&h, 3, 1);
+    announce(&h, 2, FEATURE_LEVEL_NEWEST);
+    announce(&h, 3, FEATURE_LEVEL_NEWEST);
     size_t before = h.config_entries;
     propose_new(&h, 2);
     CU_ASSERT_EQUAL(raft_harness_told(&h, 2), ERR_COUNT);
@@ -95,24 +95,18 @@ static void a_command_is_refused_or_raises_the_level(void)
     raft_harness_destroy(&h);
 }
 
-/* One entry has both the level and the change that needs it. */
-static void a_request_is_refused_or_raises_the_level(void)
+/* All nodes were stopped and upgraded together. Every node that can connect understands the previous release's level. */
+static void a_level_of_an_older_release_is_raised_at_once(void)
 {
     struct raft_harness h;
-    const struct member_request drain = {.action = MEMBER_DRAIN, .name = "n3"};
-    lead_upgraded(&h);
-    raft_harness_ask(&h, 1, 60 * HARNESS_SECOND, &drain);
+    raft_harness_create(&h, 3, 3);
+    h.raft->boot->configuration.feature_level = FEATURE_LEVEL_0_1;
+    h.raft->boot->configuration.policy.paused = true;
+    harness_started(h.actor, h.now_us);
+    raft_harness_up(&h, 2);
+    raft_harness_await_lead(&h);
     raft_harness_run(&h, HARNESS_SECOND);
-    CU_ASSERT_EQUAL(raft_harness_told(&h, 1), ERR_NOT_AGREED);
-    announce(&h, 2, 1);
-    announce(&h, 3, 1);
-    size_t before = h.config_entries;
-    raft_harness_ask(&h, 2, 60 * HARNESS_SECOND, &drain);
-    raft_harness_run(&h, HARNESS_SECOND);
-    CU_ASSERT_EQUAL(raft_harness_told(&h, 2), OK);
-    CU_ASSERT_EQUAL(h.config_entries, before + 1);
-    CU_ASSERT_EQUAL(in_use(&h), 1);
-    CU_ASSERT_TRUE(raft_harness_members(&h)->members[2].draining);
+    CU_ASSERT_EQUAL(in_use(&h), FEATURE_LEVEL_OLDEST);
     raft_harness_destroy(&h);
 }
 
@@ -120,16 +114,12 @@ static void a_request_is_refused_or_raises_the_level(void)
 static void an_old_leader_is_not_sent_what_it_cannot_read(void)
 {
     struct raft_harness h;
-    const struct member_request drain = {.action = MEMBER_DRAIN, .name = "n3"};
     raft_harness_follow(&h, 3, 3);
     propose_new(&h, 1);
-    raft_harness_ask(&h, 2, 60 * HARNESS_SECOND, &drain);
     raft_harness_run(&h, HARNESS_SECOND);
     CU_ASSERT_EQUAL(raft_harness_told(&h, 1), ERR_NOT_AGREED);
-    CU_ASSERT_EQUAL(raft_harness_told(&h, 2), ERR_NOT_AGREED);
     CU_ASSERT_EQUAL(h.forward_count, 0);
-    CU_ASSERT_EQUAL(h.travel_count, 0);
-    announce(&h, 2, 1);
+    announce(&h, 2, FEATURE_LEVEL_NEWEST);
     propose_new(&h, 3);
     CU_ASSERT_EQUAL(h.forward_count, 1); /* the leader knows whether all members understand it */
     raft_harness_destroy(&h);
@@ -141,8 +131,8 @@ static void peers_know_the_level_before_they_get_the_entry(void)
     struct raft_harness h;
     lead_upgraded(&h);
     h.raft->config.finish_upgrade_after_s = 0;
-    announce(&h, 2, 1);
-    announce(&h, 3, 1);
+    announce(&h, 2, FEATURE_LEVEL_NEWEST);
+    announce(&h, 3, FEATURE_LEVEL_NEWEST);
     unsigned known = 0;
     bool handed = false;
     for (size_t i = 0; i < 1000 && !handed; i++, h.now_us += HARNESS_STEP) {
@@ -163,10 +153,10 @@ static void peers_know_the_level_before_they_get_the_entry(void)
         harness_play_others(&h);
     }
     CU_ASSERT_TRUE(handed);
-    CU_ASSERT_EQUAL(known, 1);
+    CU_ASSERT_EQUAL(known, FEATURE_LEVEL_NEWEST);
     raft_harness_destroy(&h);
 }
 
 SUITE("node: feature level", TEST(the_level_waits_for_all_members), TEST(a_command_is_refused_or_raises_the_level),
-      TEST(a_request_is_refused_or_raises_the_level), TEST(an_old_leader_is_not_sent_what_it_cannot_read),
+      TEST(a_level_of_an_older_release_is_raised_at_once), TEST(an_old_leader_is_not_sent_what_it_cannot_read),
       TEST(peers_know_the_level_before_they_get_the_entry))

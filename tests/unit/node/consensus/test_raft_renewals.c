@@ -4,15 +4,9 @@
 
 /* ---- the leader ---------------------------------------------------------------------------------------- */
 
-static void lead(struct raft_harness *h, unsigned feature_level)
+static void lead(struct raft_harness *h)
 {
-    raft_harness_create(h, 3, 3);
-    h->raft->boot->configuration.feature_level = feature_level;
-    h->raft->own.feature_level = FEATURE_LEVEL_NEWEST;
-    harness_started(h->actor, h->now_us);
-    raft_harness_up(h, 2);
-    raft_harness_up(h, 3);
-    raft_harness_await_lead(h);
+    raft_harness_lead(h, 3, 3);
     raft_harness_run(h, HARNESS_SECOND);
 }
 
@@ -37,7 +31,7 @@ static uint64_t asked(struct raft_harness *h, bool renews, size_t count)
 static void renewals_share_a_later_entry(void)
 {
     struct raft_harness h;
-    lead(&h, FEATURE_LEVEL_0_3);
+    lead(&h);
     CU_ASSERT_NOT_EQUAL(asked(&h, true, 1), 0);
     raft_harness_run(&h, HARNESS_STEP);
     uint64_t stamp_us = asked(&h, true, 2);
@@ -54,7 +48,7 @@ static void renewals_share_a_later_entry(void)
 static void no_expiry_passes_a_renewal(void)
 {
     struct raft_harness h;
-    lead(&h, FEATURE_LEVEL_0_3);
+    lead(&h);
     CU_ASSERT_NOT_EQUAL(asked(&h, true, 1), 0);
     propose_as_leader(h.actor, GROUP_DEFAULT, &(struct command){.op = COMMAND_LEASE_EXPIRE, .lease_id = 7});
     raft_harness_run(&h, HARNESS_STEP);
@@ -63,13 +57,10 @@ static void no_expiry_passes_a_renewal(void)
     raft_harness_destroy(&h);
 }
 
-static void notes_need_room_and_the_feature_level(void)
+static void notes_need_room(void)
 {
     struct raft_harness h;
-    lead(&h, FEATURE_LEVEL_PARTITIONS);
-    CU_ASSERT_EQUAL(asked(&h, true, 1), 0);
-    raft_harness_destroy(&h);
-    lead(&h, FEATURE_LEVEL_0_3);
+    lead(&h);
     h.disk_waits = harness_other(&h, 3)->silent = true;
     CU_ASSERT_NOT_EQUAL(asked(&h, true, RENEWALS_MAX), 0);
     CU_ASSERT_EQUAL(asked(&h, true, 1), 0);
@@ -107,10 +98,7 @@ static void answer_round(struct raft_harness *h, uint64_t term, uint64_t stamp_u
 static void a_read_needs_the_reply_of_its_term(void)
 {
     struct raft_harness h;
-    struct peer_hello hello = raft_harness_hello(2);
-    hello.feature_level = FEATURE_LEVEL_0_3;
     raft_harness_follow(&h, 3, 3);
-    raft_harness_up_as(&h, 2, &hello);
     struct read_request *m = MSG_NEW(struct read_request, RAFT_READ, release_read_request);
     m->request_id = REQUEST_ID(0, 1);
     m->deadline_us = UINT64_MAX;
@@ -129,5 +117,5 @@ static void a_read_needs_the_reply_of_its_term(void)
     raft_harness_destroy(&h);
 }
 
-SUITE("node: renewals", TEST(renewals_share_a_later_entry), TEST(no_expiry_passes_a_renewal),
-      TEST(notes_need_room_and_the_feature_level), TEST(a_read_needs_the_reply_of_its_term))
+SUITE("node: renewals", TEST(renewals_share_a_later_entry), TEST(no_expiry_passes_a_renewal), TEST(notes_need_room),
+      TEST(a_read_needs_the_reply_of_its_term))

@@ -66,16 +66,14 @@ static void member_says(struct raft_harness *h, uint64_t node, uint64_t index, u
 /* ---- sending --------------------------------------------------------------------------------------------------- */
 
 /* n1 leads n2, and the disk of n3 is empty. A snapshot is made for n3, up to the returned entry. */
-static uint64_t sending_to(struct raft_harness *h, bool is_since_0_5)
+static uint64_t sending(struct raft_harness *h)
 {
     struct snapshot_go go;
-    struct peer_hello hello = raft_harness_hello(3);
     raft_harness_create_log(h, 3, 3, true);
-    h->raft->own.vouches = hello.vouches = is_since_0_5;
     harness_other(h, 3)->last_index = 0;
     harness_started(h->actor, h->now_us);
     raft_harness_up(h, 2);
-    raft_harness_up_as(h, 3, &hello);
+    raft_harness_up(h, 3);
     for (size_t i = 0; i < 500 && h->snapshots_asked == 0; i++) {
         raft_harness_run(h, HARNESS_STEP);
     }
@@ -89,11 +87,6 @@ static uint64_t sending_to(struct raft_harness *h, bool is_since_0_5)
     CU_ASSERT_EQUAL(go.offset, 0);
     CU_ASSERT_FALSE(go.again);
     return status.commit_index;
-}
-
-static uint64_t sending(struct raft_harness *h)
-{
-    return sending_to(h, false);
 }
 
 static void who_lacks_the_start_is_sent_all(void)
@@ -186,7 +179,7 @@ static void a_failed_one_is_made_again_later(void)
     raft_harness_destroy(&h);
 }
 
-static void who_leads_no_more_sends_no_more(void)
+static void a_former_leader_finishes_its_transfer(void)
 {
     struct raft_harness h;
     struct snapshot_go go;
@@ -195,34 +188,11 @@ static void who_leads_no_more_sends_no_more(void)
     raft_status(h.raft->core, &status);
     raft_harness_led_by(&h, 2, status.current_term + 1, status.commit_index, NULL, status.last_log_index,
                         status.current_term);
-    /* Sending ends at once. Otherwise a chunk that is on its way inside this node would go out under the term of
-     * another leader, and its receiver would see two leaders. */
     size_t before = h.chunk_count;
     chunk_made(&h, 3, index, 0);
-    CU_ASSERT_EQUAL(h.chunk_count, before);
+    CU_ASSERT_EQUAL(h.chunk_count, before + 1);
     raft_harness_run(&h, 3 * HARNESS_ELECTION);
-    CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_STOP, &go));
-    CU_ASSERT_EQUAL(go.member, HARNESS_ID(3));
-    chunk_made(&h, 3, index, 6);
-    CU_ASSERT_EQUAL(h.chunk_count, before);
-    raft_harness_destroy(&h);
-}
-
-/* Version 0.4 cannot verify the digest of a transfer that was started for 0.5. */
-static void a_downgrade_of_the_receiver_ends_the_transfer(void)
-{
-    struct raft_harness h;
-    struct snapshot_go go;
-    (void)sending_to(&h, true);
-    const bool is_downgraded[] = {false, true};
-    for (size_t i = 0; i < ARRAY_COUNT(is_downgraded); i++) {
-        struct peer_hello hello = raft_harness_hello(3);
-        hello.vouches = !is_downgraded[i];
-        raft_harness_down(&h, 3);
-        raft_harness_up_as(&h, 3, &hello);
-        raft_harness_round(&h);
-        CU_ASSERT_EQUAL(snapshot_actor_told(&h, SNAPSHOT_STOP, &go), is_downgraded[i]);
-    }
+    CU_ASSERT_FALSE(snapshot_actor_told(&h, SNAPSHOT_STOP, &go));
     raft_harness_destroy(&h);
 }
 
@@ -238,6 +208,7 @@ static void chunk_comes(struct raft_harness *h, uint64_t from, uint64_t term, ui
                                                   .last_included_index = index,
                                                   .last_included_term = 3,
                                                   .offset = offset,
+                                                  .is_page_sum = true,
                                                   .total_bytes = 100,
                                                   .chunk_checksum = checksum64(bytes_view(&content)) + spoiled,
                                                   .chunk = content});
@@ -417,7 +388,7 @@ static void done_is_said_when_raft_db_stands_for_it(void)
 }
 
 SUITE("node: snapshots", TEST(who_lacks_the_start_is_sent_all), TEST(what_belongs_to_another_is_dropped),
-      TEST(a_cut_transfer_goes_on), TEST(a_failed_one_is_made_again_later), TEST(who_leads_no_more_sends_no_more),
-      TEST(a_downgrade_of_the_receiver_ends_the_transfer), TEST(chunks_of_the_leader_are_taken),
-      TEST(only_the_leader_displaces_another_sender), TEST(a_table_is_emptied_only_if_two_others_are_intact),
-      TEST(what_is_not_newer_is_not_needed), TEST(done_is_said_when_raft_db_stands_for_it))
+      TEST(a_cut_transfer_goes_on), TEST(a_failed_one_is_made_again_later), TEST(a_former_leader_finishes_its_transfer),
+      TEST(chunks_of_the_leader_are_taken), TEST(only_the_leader_displaces_another_sender),
+      TEST(a_table_is_emptied_only_if_two_others_are_intact), TEST(what_is_not_newer_is_not_needed),
+      TEST(done_is_said_when_raft_db_stands_for_it))

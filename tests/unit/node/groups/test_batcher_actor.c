@@ -143,7 +143,7 @@ static void a_turn_ends_without_a_leader_that_hangs(void)
 }
 
 /* Node 2 leads group 0, and this node leads group 1. */
-static bool hands_over_to(unsigned feature_level)
+static void leaders_gather(void)
 {
     const uint8_t fit = REPLICA_VOTES | REPLICA_MAY_LEAD;
     struct actor *leader = harness_receiver();
@@ -154,7 +154,7 @@ static bool hands_over_to(unsigned feature_level)
     groups->items[groups->count++] = (struct group_actors){.group = 1, .raft = leader};
     ACTOR_SEND(batcher, groups);
     struct raft_peer_up *up = MSG_NEW(struct raft_peer_up, RAFT_PEER_UP, NULL);
-    up->hello = (struct peer_hello){.member_id = 2, .feature_level = feature_level};
+    up->hello = (struct peer_hello){.member_id = 2};
     ACTOR_SEND(batcher, up);
     for (uint32_t group = 0; group < 2; group++) {
         struct group_reported *m = MSG_NEW(struct group_reported, BATCHER_REPORT, NULL);
@@ -164,18 +164,11 @@ static bool hands_over_to(unsigned feature_level)
     }
     round_after(1);
     round_after(3 * SECOND_US);
-    bool asked = leader->count > 0;
+    CU_ASSERT_TRUE(leader->count > 0);
     actor_destroy(leader);
     end();
-    return asked;
 }
 
-static void leaders_do_not_gather_beside_0_2(void)
-{
-    CU_ASSERT_TRUE(hands_over_to(FEATURE_LEVEL_0_3));
-    CU_ASSERT_FALSE(hands_over_to(FEATURE_LEVEL_PARTITIONS));
-}
-
-SUITE("batcher", TEST(leaders_do_not_gather_beside_0_2), TEST(leaders_that_wait_share_the_next_turn),
+SUITE("batcher", TEST(leaders_gather), TEST(leaders_that_wait_share_the_next_turn),
       TEST(a_turn_ends_without_a_leader_that_hangs), TEST(a_group_waits_for_a_silent_decider),
       TEST(a_pause_of_this_node_is_no_outage))

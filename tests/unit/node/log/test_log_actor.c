@@ -254,7 +254,10 @@ static void what_waits_is_written_at_the_stop(void)
 static void old_entries_go_in_slices(void)
 {
     struct fixture f;
-    set_up(&f);
+    struct log_recovered found;
+    test_folder_make(f.folder);
+    test_log_make_0_1(f.folder); /* only rows take time to delete */
+    begin(&f, &found);
     persist(&f, 1, 1, 9000);
     turn(&f);
     CU_ASSERT_EQUAL(durable(&f), 1);

@@ -95,6 +95,7 @@ static void make_files(enum setting setting)
                    access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
     CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(t.config.data_dir));
     log_set_sink(be_silent, NULL);
+    test_log_make_0_1(t.config.data_dir);
     CU_ASSERT_EQUAL_FATAL(node_stores_open(&t.config, 1, false, &t.stores, &problem), EXIT_CODE_OK);
     struct log_db *db = t.stores.log;
     CU_ASSERT_EQUAL_FATAL(log_db_recover(db, 1, &kv_empty, &t.found[1]), OK);

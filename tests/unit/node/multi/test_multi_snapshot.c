@@ -88,6 +88,7 @@ static void each_key_comes_once_and_at_one_revision(void)
     request->snapshot = true;
     ACTOR_SEND(multi, request);
 
+    answer(next_message(APPLY_READ), 0, "", false); /* the scan of its table */
     answer(next_message(RAFT_READ), REVISION, "", false);
     answer(next_message(APPLY_READ), REVISION, "a", true);
     request = next_message(APPLY_SNAPSHOT);

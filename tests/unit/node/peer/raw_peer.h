@@ -141,10 +141,21 @@ static inline bool raw_next(struct raw_peer *p, struct peer_frame *frame)
     }
 }
 
+/* The next frame that is no VOUCH. A node sends those on inbound connections whenever it has dialled. */
+static inline bool raw_next_but_vouch(struct raw_peer *p, struct peer_frame *frame)
+{
+    while (raw_next(p, frame)) {
+        if (frame->type != PEER_FRAME_VOUCH) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static inline void raw_expect_end(struct raw_peer *p)
 {
     struct peer_frame frame;
-    CU_ASSERT_FALSE(raw_next(p, &frame));
+    CU_ASSERT_FALSE(raw_next_but_vouch(p, &frame));
 }
 
 static inline struct peer_greeting raw_expect_greeting(struct raw_peer *p, enum peer_frame_type type)
@@ -161,7 +172,7 @@ static inline struct peer_refusal raw_expect_refusal(struct raw_peer *p)
 {
     struct peer_frame frame = {0};
     struct peer_refusal refusal = {0};
-    CU_ASSERT_TRUE_FATAL(raw_next(p, &frame));
+    CU_ASSERT_TRUE_FATAL(raw_next_but_vouch(p, &frame));
     CU_ASSERT_EQUAL_FATAL(frame.type, PEER_FRAME_REFUSED);
     CU_ASSERT_EQUAL_FATAL(peer_refusal_decode(frame.body, &refusal), OK);
     return refusal;
@@ -209,6 +220,7 @@ static inline struct peer_hello raw_hello(unsigned number)
                                .boot_id = number * 1000 + 1,
                                .boot_number = 1,
                                .list_digest = 5,
+                               .feature_level = FEATURE_LEVEL_NEWEST,
                                .empty = true};
     snprintf(hello.name, sizeof(hello.name), "n%u", number);
     return hello;

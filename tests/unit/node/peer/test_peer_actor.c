@@ -922,7 +922,6 @@ static void only_the_vouched_connection_is_read(void)
     struct rig rig;
     set_up(&rig);
     rig.n2.cluster_id = 9;
-    rig.n2.vouches = true;
     rig.n2.call_id = 1;
     struct peer_hello resumed = rig.n2;
     resumed.call_id = 2;
@@ -976,9 +975,11 @@ static void news_wait_for_our_connection(void)
     struct peer_hello hello = rig.n2;
     hello.empty = false;
     hello.cluster_id = 9;
+    hello.call_id = 1;
     struct raw_peer in = connect_in(&rig, &hello);
     raw_send_message(&in, 22, 1);
     welcome(&dialled, &rig.n2); /* an answer that was older */
+    vouch(&dialled, hello.call_id);
     CU_ASSERT_EQUAL(take_up(&rig).cluster_id, 0);
     struct peer_hello told = take_up(&rig);
     CU_ASSERT_EQUAL(take_received(&rig), 1);

@@ -15,6 +15,7 @@
 
 #include "base/sha256.h"
 #include "partition.h"
+#include "stream_digest.h"
 
 #define WINDOW_BYTES ((uint64_t)512 * 1024)
 
@@ -579,31 +580,30 @@ static void a_member_goes_on_where_it_is(void)
     uint8_t digests[3][SHA256_BYTES];
     uint8_t expected[SHA256_BYTES];
     struct buffer content = {0};
-    struct sha256 s;
     set_up(&c, 3000);
     uint64_t bytes = member_ready(&c);
     member_go(&c, 0, false);
     CU_ASSERT_TRUE(member_take(&c, &content, UINT64_MAX, digests[0]));
     CU_ASSERT_EQUAL_FATAL(content.size, bytes);
-    sha256_start(&s);
-    sha256_add(&s, view_of(content.data, content.size));
-    sha256_finish(&s, expected);
+    struct stream_digest sum = {.is_page_sum = true};
+    stream_digest_add(&sum, view_of(content.data, content.size));
+    stream_digest_finish(&sum, expected);
     CU_ASSERT_EQUAL(memcmp(digests[0], expected, SHA256_BYTES), 0);
 
     CU_ASSERT_EQUAL(member_ready(&c), bytes); /* again, from the beginning */
-    content.size = 2000000;
+    content.size = 500 * 4096;
     member_go(&c, 0, false); /* its first chunk; the answer to it says where the member is */
     chunks_lose(&c);
     member_go(&c, content.size, false);
     CU_ASSERT_FALSE(member_take(&c, &content, 2300000, digests[1]));
-    content.size -= 1000; /* the last of it was not written */
+    content.size -= 4096; /* the last of it was not written */
     chunks_lose(&c);
     member_go(&c, content.size, true);
     CU_ASSERT_TRUE(member_take(&c, &content, UINT64_MAX, digests[1]));
     CU_ASSERT_EQUAL(content.size, bytes);
     CU_ASSERT_EQUAL(memcmp(digests[1], expected, SHA256_BYTES), 0);
 
-    content.size = bytes - 500; /* the end is said twice */
+    content.size = bytes - 4096; /* the end is said twice */
     member_go(&c, content.size, true);
     CU_ASSERT_TRUE(member_take(&c, &content, UINT64_MAX, digests[2]));
     CU_ASSERT_EQUAL(memcmp(digests[2], expected, SHA256_BYTES), 0);
@@ -652,8 +652,8 @@ static void a_copy_of_another_size_begins_anew(void)
     struct copies c;
     set_up(&c, 10);
     expect_taken(&c, 8192, 4096, 4096);
-    expect_taken(&c, 8192, 100, 4096); /* said again: this is how far we are */
-    expect_taken(&c, 4096, 1000, 1000);
+    expect_taken(&c, 8192, 4096, 4096); /* said again: this is how far we are */
+    expect_taken(&c, 16384, 8192, 8192);
     tear_down(&c);
 }
 
@@ -671,7 +671,7 @@ static void raft_hears_that_the_next_table_may_come(void)
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->index, 1);
     MSG_FREE(m);
-    expect_taken(&c, 4096, 1000, 1000);
+    expect_taken(&c, 16384, 8192, 8192);
     tear_down(&c);
 }
 

@@ -311,6 +311,7 @@ static void views_for_people(void)
     b->revision = 4;
     b->members = mem_zalloc(sizeof(*b->members));
     b->members->cluster_id = 1;
+    b->members->feature_level = FEATURE_LEVEL_NEWEST;
     b->members->count = 1;
     (void)snprintf(b->members->members[0].name, sizeof(b->members->members[0].name), "n1");
     b->members->members[0].id = 255;
@@ -357,7 +358,7 @@ static void views_for_people(void)
     kv_batch_free(&b);
 
     CU_ASSERT_TRUE(test_sqlite3("-readonly", path, "SELECT * FROM kv_readable WHERE key='colour'", line, sizeof(line)));
-    CU_ASSERT_STRING_EQUAL(line, "colour|grün|2|3|2|0000000000000000");
+    CU_ASSERT_STRING_EQUAL(line, "colour|grün|2|3|2|0000000000000000|");
     CU_ASSERT_TRUE(
         test_sqlite3("-readonly", path, "SELECT value FROM kv_readable WHERE key='raw'", line, sizeof(line)));
     CU_ASSERT_STRING_EQUAL(line, "x'780001'");
@@ -369,7 +370,7 @@ static void views_for_people(void)
     CU_ASSERT_TRUE(test_sqlite3("-readonly", path, "SELECT * FROM members_readable", line, sizeof(line)));
     CU_ASSERT_STRING_EQUAL(line, "n1|00000000000000ff|||voter");
     CU_ASSERT_TRUE(test_sqlite3("-readonly", path, "SELECT * FROM status", line, sizeof(line)));
-    CU_ASSERT_STRING_EQUAL(line, "0000000000000001|12|2|4|0|1");
+    CU_ASSERT_STRING_EQUAL(line, "0000000000000001|12|2|4|0|1|");
     /* The key's history as docs/inspect.md asks for it, newest first. */
     CU_ASSERT_TRUE(
         test_sqlite3("-readonly", path,

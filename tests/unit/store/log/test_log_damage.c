@@ -412,6 +412,7 @@ static void flips_after_a_checkpoint(void)
         char folder[TEST_PATH_MAX];
         struct test_files files;
         fast_folder(folder);
+        test_log_make_0_1(folder);
         in_dying_process(folder, cases[c].work);
         test_files_read(folder, &files);
         size_t silent = 0;
@@ -675,6 +676,7 @@ static void bad_rows_are_cut(void)
         char folder[TEST_PATH_MAX];
         struct log_recovered found;
         test_folder_make(folder);
+        test_log_make_0_1(folder);
         make_log(folder);
         change(folder, cases[i].sql);
         struct log_db *db = recover(folder, &kv_empty, &found);
@@ -712,6 +714,7 @@ static void bad_row_is_not_read(void)
     struct log_recovered found;
     struct entries *block = NULL;
     test_folder_make(folder);
+    test_log_make_0_1(folder);
     make_log(folder);
     struct log_db *db = recover(folder, &kv_empty, &found);
     log_recovered_free(&found);
@@ -729,6 +732,7 @@ static void bad_row_below_applied(void)
     struct log_recovered found;
     const struct kv_meta kv = {.applied_index = 40, .applied_term = 3, .revision = 30};
     test_folder_make(folder);
+    test_log_make_0_1(folder);
     make_log(folder);
     change(folder, "UPDATE log SET data = zeroblob(length(data)) WHERE id = 12");
     struct log_db *db = recover(folder, &kv, &found);

@@ -164,6 +164,7 @@ static void trim_in_slices(void)
 {
     char folder[TEST_PATH_MAX];
     test_folder_make(folder);
+    test_log_make_0_1(folder);
     struct log_db *db = open_ready(folder);
     CU_ASSERT_EQUAL(test_persist(db, 1, 1, 0, 0, test_entries(1, 50, 1, 20)), OK);
     CU_ASSERT_EQUAL(test_persist(db, 2, 2, 0, 0, test_entries(51, 60, 2, 20)), OK);
@@ -232,6 +233,7 @@ static void trim_writes_little(void)
 {
     char folder[TEST_PATH_MAX];
     test_folder_make(folder);
+    test_log_make_0_1(folder);
     struct log_db *db = open_ready(folder);
     CU_ASSERT_EQUAL(test_persist(db, 1, 1, 0, 0, test_entries(1, 200, 1, 3000)), OK);
     struct db_figures before;
@@ -438,7 +440,7 @@ static void other_formats_refused(void)
     raft_mark_close(&mark);
     CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", &problem), ERR_NEWER_FORMAT);
     CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "has format 99"));
-    CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA user_version=2", NULL, 0));
+    CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA user_version=6", NULL, 0));
     CU_ASSERT_EQUAL(open_as(folder, "demo", "n1", &problem), OK);
 
     CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA application_id=5", NULL, 0));

@@ -56,11 +56,13 @@ static void reopen(void)
     }
 }
 
+/* The log begins as rows. */
 static void begin(void)
 {
     memset(&t, 0, sizeof(t));
     test_folder_make(t.folder);
     (void)snprintf(t.path, sizeof(t.path), "%s/raft.db", t.folder);
+    test_log_make_0_1(t.folder);
     fault_vfs_install();
     reopen();
 }

@@ -23,6 +23,7 @@ static void open_file(struct db *db)
                                          .application_id = 1,
                                          .format = 1,
                                          .first_format = 1,
+                                         .schema_format = 1,
                                          .schema = "CREATE TABLE t(id INTEGER PRIMARY KEY, version, filler)",
                                          .cache_kib = 64};
     CU_ASSERT_EQUAL_FATAL(db_open(db, &settings, &created, &problem), OK);

@@ -22,6 +22,7 @@ static void open_file(struct db *db, bool writes)
                                          .application_id = 1,
                                          .format = 1,
                                          .first_format = 1,
+                                         .schema_format = 1,
                                          .schema = writes ? "CREATE TABLE t(v)" : NULL,
                                          .cache_kib = 64};
     CU_ASSERT_EQUAL_FATAL(db_open(db, &settings, &created, &problem), OK);

@@ -52,6 +52,7 @@ static void set_up(struct db *db, bool urgent)
                                          .application_id = 1,
                                          .format = 1,
                                          .first_format = 1,
+                                         .schema_format = 1,
                                          .schema = "CREATE TABLE t(v)",
                                          .cache_kib = 64,
                                          .urgent = urgent};

@@ -177,6 +177,7 @@ static void what_it_cannot_read_is_rejected(void)
 {
     struct fixture f;
     fixture_start(&f);
+    fixture_agree_on(&f, FEATURE_LEVEL_0_1); /* its rows have no checksums */
     fill(&f, 0, 3, 1);
     CU_ASSERT_EQUAL(open_error(&f, 4), ERR_NOT_AGREED);
     fixture_agree_on(&f, FEATURE_LEVEL_NEWEST);

@@ -109,6 +109,7 @@ static void how_far_removal_has_come_does_not_matter(void)
             struct fixture f;
             char text[1024];
             fixture_start(&f);
+            fixture_agree_on(&f, FEATURE_LEVEL_0_1); /* without checksums, so that SQL can change it */
             live(&f, 21, 17);
             struct kv_hash before[2];
             CU_ASSERT_EQUAL(hash_of(f.directory, at + 30, &before[0]), OK);

@@ -28,10 +28,9 @@ static struct bytes copy_of(int keys)
 
 static void digest_of(const struct bytes *bytes, uint8_t out[SHA256_BYTES])
 {
-    struct sha256 s;
-    sha256_start(&s);
-    sha256_add(&s, bytes_view(bytes));
-    sha256_finish(&s, out);
+    struct stream_digest sum = {.is_page_sum = true};
+    stream_digest_add(&sum, bytes_view(bytes));
+    stream_digest_finish(&sum, out);
 }
 
 static enum err write_all(struct kv_incoming *in, const struct bytes *bytes, size_t chunk)
@@ -87,7 +86,7 @@ static void whole(void)
     fixture_put(&f, "living", "table");
     fixture_flush(&f);
     test_file_write(f.directory, "group-0/kv-1.db-wal", view_of_text("of an attempt before"));
-    CU_ASSERT_EQUAL(receive(f.directory, &bytes, 5000, &facts), OK);
+    CU_ASSERT_EQUAL(receive(f.directory, &bytes, 8192, &facts), OK);
     /* a power of two that SQLite's own VFS would truncate to 0 */
     bytes_grow(&bytes);
     CU_ASSERT_EQUAL(receive(f.directory, &bytes, 131072, &facts), OK);
@@ -119,13 +118,13 @@ static void refused(void)
 
     struct kv_incoming_source source = source_of(bytes.size);
     CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &source, &in), OK);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 4096, view_of(bytes.data, 10)), ERR_INVALID);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 10)), OK);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 10)), ERR_INVALID); /* a repetition */
-    CU_ASSERT_EQUAL(kv_incoming_received(in), 10);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 10, view_of(bytes.data, bytes.size)), ERR_INVALID);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 8192, view_of(bytes.data, 4096)), ERR_INVALID);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 4096)), OK);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 4096)), ERR_INVALID); /* a repetition */
+    CU_ASSERT_EQUAL(kv_incoming_received(in), 4096);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 4096, view_of(bytes.data, bytes.size)), ERR_INVALID);
     bytes.data[5000] ^= 1;
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 10, view_of(bytes.data + 10, bytes.size - 10)), OK);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 4096, view_of(bytes.data + 4096, bytes.size - 4096)), OK);
     CU_ASSERT_EQUAL(kv_incoming_complete(in, view_of(digest, sizeof(digest)), &facts), ERR_CHECKSUM);
     kv_incoming_close(&in);
     bytes.data[5000] ^= 1;
@@ -136,7 +135,7 @@ static void refused(void)
     bytes.data[68] ^= 1;
     bytes.data[63] = 99; /* user_version */
     CU_ASSERT_EQUAL(receive(f.directory, &bytes, bytes.size, &facts), ERR_NEWER_FORMAT);
-    bytes.data[63] = DB_FORMAT_0_1;
+    bytes.data[63] = DB_FORMAT_OF_NEW_FILES;
     CU_ASSERT_EQUAL(receive(f.directory, &bytes, bytes.size, &facts), OK);
 
     source = source_of(UINT64_MAX / 2);
@@ -168,15 +167,14 @@ static void resumed(void)
     digest_of(&bytes, digest);
     struct kv_incoming_source source = source_of(bytes.size);
     CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &source, &in), OK);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 9000)), OK);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 8192)), OK);
     kv_incoming_close(&in);
     /* a start uses the table in use and keeps the unfinished one */
     CU_ASSERT_EQUAL(kv_generation_find(f.directory, 0, 0, &found), OK);
     CU_ASSERT_EQUAL(found, 0);
     CU_ASSERT_EQUAL(kv_generations_clean(f.directory, 0, 0), OK);
     CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &source, &in), OK);
-    CU_ASSERT_EQUAL(kv_incoming_received(in), 9000);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 9000, view_of(bytes.data + 9000, bytes.size - 9000)), OK);
+    CU_ASSERT_EQUAL(write_all(in, &bytes, 8192), OK); /* nothing was synced */
     CU_ASSERT_EQUAL(kv_incoming_complete(in, view_of(digest, sizeof(digest)), &facts), OK);
     CU_ASSERT_EQUAL(facts.applied_index, 200);
     kv_incoming_close(&in);
@@ -185,7 +183,7 @@ static void resumed(void)
     CU_ASSERT_EQUAL(kv_generations_clean(f.directory, 0, 0), OK);
     CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &source, &in), OK);
     CU_ASSERT_EQUAL(kv_incoming_received(in), 0);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 9000)), OK);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 8192)), OK);
     kv_incoming_close(&in);
     /* an unfinished table is not used, even if the one that raft.db names is missing */
     CU_ASSERT_EQUAL(kv_generation_find(f.directory, 0, 3, &found), OK);
@@ -193,26 +191,16 @@ static void resumed(void)
     CU_ASSERT_EQUAL(kv_generation_find(f.directory, 7, 0, &found), OK);
     CU_ASSERT_EQUAL(found, 0);
 
-    /* another copy; an unfinished file that is gone; one that is damaged */
+    /* another copy; an unfinished file that is gone */
     struct kv_incoming_source other = source;
     other.term++;
     CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &other, &in), OK);
     CU_ASSERT_EQUAL(kv_incoming_received(in), 0);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 9000)), OK);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 8192)), OK);
     kv_incoming_close(&in);
     test_file_write(f.directory, "group-0/kv-1.db-part", view_of_text("short"));
     CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &other, &in), OK);
     CU_ASSERT_EQUAL(kv_incoming_received(in), 0);
-    bytes.data[300] ^= 1;
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, 9000)), OK);
-    bytes.data[300] ^= 1;
-    kv_incoming_close(&in);
-    CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &other, &in), OK);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 9000, view_of(bytes.data + 9000, bytes.size - 9000)), OK);
-    CU_ASSERT_EQUAL(kv_incoming_complete(in, view_of(digest, sizeof(digest)), &facts), ERR_CHECKSUM);
-    kv_incoming_close(&in);
-    CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &other, &in), OK);
-    CU_ASSERT_EQUAL(kv_incoming_received(in), 0); /* the same transfer does not continue */
     kv_incoming_close(&in);
     bytes_free(&bytes);
     fixture_end(&f);
@@ -233,7 +221,6 @@ static void a_page_sum_resumes_at_the_last_sync(void)
     stream_digest_finish(&sum, digest);
     fixture_start(&f);
     struct kv_incoming_source source = source_of(bytes.size);
-    source.is_page_sum = true;
     CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &source, &in), OK);
     CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, PAGE - 1)), ERR_INVALID);
     CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, SYNCED)), OK);

@@ -2,7 +2,7 @@
 /* kv_backfill.c: see kv_backfill.h. */
 #include "kv_backfill.h"
 
-#include "kv_schema.h"
+#include "store/kv/kv_schema.h"
 
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define BACKFILL_BYTES ((size_t)128 << 10) /* of rows in one slice, unless one row is larger */

@@ -10,7 +10,7 @@
 #ifndef HOLDFAST_STORE_KV_BACKFILL_H
 #define HOLDFAST_STORE_KV_BACKFILL_H
 
-#include "kv_meta.h"
+#include "store/kv/kv_meta.h"
 
 /* Set `meta`, and zero the rest. */
 struct kv_backfill {
