@@ -129,7 +129,8 @@ void write_gather_commit_begin(struct write_gather *g, sqlite3_file *wal, bool z
 
 void write_gather_commit_end(struct write_gather *g, bool committed)
 {
-    ASSERT(!committed || g->held.size == 0); /* invariant 1 */
+    ASSERT(!committed || g->held.size == 0);                     /* invariant 1 */
+    ASSERT(!committed || g->commit_bytes == 0 || g->last_frame); /* or on_frame may have missed frames */
     g->held.size = 0;
     g->file = NULL;
 }
@@ -147,6 +148,7 @@ int write_gather_spill_end(struct write_gather *g, int rc)
         rc = write_gather_flush(g);
     }
     g->unreported = SQLITE_OK;
+    g->commit_bytes = 0;
     write_gather_commit_end(g, rc == SQLITE_OK);
     return rc;
 }

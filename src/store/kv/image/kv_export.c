@@ -119,8 +119,10 @@ static enum err collect_leaf(struct kv_export *e)
     while (error == OK && e->leaf.row_count > 0) {
         bool row = false;
         error = db_step(e->db, e->links, &row);
-        if (error != OK || !row) {
-            error = error != OK ? error : end_of_rows(e);
+        if (error == OK && !row) {
+            error = end_of_rows(e);
+        }
+        if (!row) {
             break;
         }
         uint64_t change = db_column_u64(e->links, 0), previous = db_column_u64(e->links, 1);
