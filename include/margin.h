@@ -6,7 +6,7 @@
  * Callers differ only in how they know that a voter works:
  *   outlook.h            it is connected to this node and has caught up. /health, the metrics, `cluster status`, the
  *                        console and `doctor` show this verdict.
- *   holdfastctl doctor   also looks at group 0 by the leader's view, because old nodes report no outlook.
+ *   holdfastctl doctor   also looks at group 0 by the leader's view.
  *   holdfastctl status   it has answered the command. This needs no user and no leader's report, and works with etcd.
  *   autopilot, members   it is alive, or has also caught up. They refuse a change that leaves no majority.
  */

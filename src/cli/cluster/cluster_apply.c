@@ -100,7 +100,7 @@ static enum cli_exit take_step(struct cli_session *session, const struct config 
         return wait_joined(session, step);
     }
     if (step->kind == STEP_REMOVAL) {
-        return cluster_set_remove_after(session, declared->remove_after_s); /* it fails if the node is too old */
+        return cluster_set_remove_after(session, declared->remove_after_s);
     }
     enum cli_exit code = step->kind == STEP_UPDATE ? cluster_check_no_clone(session->arguments, step->id) : CLI_OK;
     if (code != CLI_OK) {

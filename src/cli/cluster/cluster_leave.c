@@ -28,7 +28,7 @@ static bool lists(char *const *names, size_t count, const char *name)
     return false;
 }
 
-/* NULL: the node is too old to have partitions, or does not answer. */
+/* NULL: the node does not answer. */
 static Holdfast__V1__GetPartitionsResponse *fetch_partitions(const struct cli_session *session)
 {
     struct cli_session own = {.arguments = session->arguments, .at = session->at};

@@ -19,10 +19,7 @@ enum cli_exit cluster_check_file(const char *path, const struct config *file,
 /* Fails if both the member and a clone of it are running, so that a new peer address could choose the clone. */
 enum cli_exit cluster_check_no_clone(const struct cli_arguments *arguments, uint64_t id);
 enum cli_exit cluster_set_paused(struct cli_session *session, bool paused);
-/*
- * Sets after how many seconds a silent member without a vote is removed; 0: never. It fails if the node is too old for
- * this setting.
- */
+/* Sets after how many seconds a silent member without a vote is removed; 0: never. */
 enum cli_exit cluster_set_remove_after(struct cli_session *session, uint32_t after_s);
 /*
  * Print the state of the cluster. CLI_FAILED if it has no leader.

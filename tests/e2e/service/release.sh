@@ -2,16 +2,16 @@
 # shellcheck shell=bash disable=SC2016,SC2154  # the machines' shells expand the words; machines.sh has the variables
 # release.sh: the mode `release` of machines.sh. The files of `make dist`, in HOLDFAST_DIST, on machines without holdfast's libraries.
 #   1. Bundles carry the tar file to three machines. The cluster has TLS and users, backs up to S3, is upgraded and removed.
-#   2. A cluster of the packages of 0.3.0 is upgraded: host1 to the debs, host2 to the tar file, host3 to the rpms. All are removed.
-#      Debian 11 cannot build or run 0.3.0, so the new debs make that cluster there. HOLDFAST_OLD_DEBS=FOLDER keeps the old packages.
+#   2. A cluster of the packages of 0.5.0 is upgraded: host1 to the debs, host2 to the tar file, host3 to the rpms. All are removed.
+#      Debian 11 cannot build the packages of 0.5.0, so the new debs make that cluster there. HOLDFAST_OLD_DEBS=FOLDER keeps the old packages.
 #   3. The debs and the rpms are installed where holdfast has never been.
-OLD_COMMIT=90a18a51
+OLD_COMMIT=7612325e
 
-# Builds the packages of 0.3.0 for this Debian, in a copy of the bare template.
+# Builds the packages of 0.5.0 for this Debian, in a copy of the bare template.
 find_old_packages() {
     old_debs=${HOLDFAST_OLD_DEBS:-$WORK/old}/$suite
     [ ! -d "$old_debs" ] || return 0
-    say "building the packages of 0.3.0"
+    say "building the packages of 0.5.0"
     cp -a "$template" "$WORK/builder"
     git -C "$source_tree" archive --prefix=source/ $OLD_COMMIT | tar -x -C "$WORK/builder"
     apt_in "$WORK/builder" make

@@ -301,7 +301,7 @@ static uint64_t deadline_of(const struct send_away *away, const struct shed_requ
     return now_of(away) + MIN(timeout_us, UINT64_MAX - now_of(away));
 }
 
-/* Whether the client dials members, and not a load balancer. Older versions always name their first endpoint. */
+/* Whether the client dials members, and not a load balancer. */
 static bool is_direct(const struct client_connection *c, const struct shed_request *request)
 {
     char local[SOCKET_ADDRESS_TEXT_MAX + 1];
