@@ -6,6 +6,7 @@
 #include "whole.h"
 
 #include "node/cluster/duties_state.h"
+#include "node/consensus/raft_state.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,6 +3,7 @@
 #include "scenarios.h"
 
 #include "node/cluster/duties_state.h"
+#include "node/consensus/raft_state.h"
 #include "whole.h"
 
 #include <string.h>

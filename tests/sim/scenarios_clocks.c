@@ -13,6 +13,7 @@
 #include "kv/times.h"
 #include "node/apply/apply_actor.h"
 #include "node/cluster/duties.h"
+#include "node/consensus/raft_state.h"
 #include "stamp.h"
 
 #include <string.h>
@@ -60,7 +61,8 @@ static void check_clocks(struct cluster *c)
 {
     for (size_t i = 0; i < c->node_count && !c->failed; i++) {
         if (c->machines[i].state == MACHINE_RUNNING) {
-            int64_t shown_ms = duties_clock_ms(runner_private_of(c->machines[i].actors->raft));
+            const struct raft_actor *raft = runner_private_of(c->machines[i].actors->raft);
+            int64_t shown_ms = duties_clock_ms(raft->duties);
             int64_t late_ms = cluster_true_ms(c) + expected.error_ms - shown_ms;
             stage_expect(c, late_ms >= -100 && late_ms <= 2000, "rule 2: each node has the cluster's clock");
         }

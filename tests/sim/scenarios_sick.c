@@ -10,6 +10,7 @@
 #include "whole.h"
 
 #include "node/cluster/duties_state.h"
+#include "node/consensus/raft_state.h"
 
 #include <string.h>
 
@@ -487,7 +488,7 @@ static void past_stall_excuses_no_silence(struct cluster *c)
     runner_pause_node(c->runner, hung + 1, runner_now_us(c->runner) + 2 * SILENT_MS * UINT64_C(1000));
     stage_pass(c, SILENT_MS);
     const struct raft_actor *raft = runner_private_of(c->machines[stalled].actors->raft);
-    stage_expect(c, duty_sickness_is_silent(raft, stage_id(c, hung)), "the node notices the hung voter");
+    stage_expect(c, duty_sickness_is_silent(raft->duties, stage_id(c, hung)), "the node notices the hung voter");
     stage_pass(c, SILENT_MS);
     end(c);
 }

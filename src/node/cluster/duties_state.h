@@ -42,7 +42,6 @@
 #include "duties.h"
 #include "duty_peers.h"
 #include "meters.h"
-#include "node/consensus/raft_state.h"
 #include "rivals.h"
 
 #define BOOTSTRAP_NOT_LOGGED (SIZE_MAX - 1)
@@ -140,6 +139,9 @@ struct duty_backups {
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per node, so fields are ordered by topic */
 struct cluster_duties {
+    struct replica replica;
+    uint64_t now_us; /* of the message or round that is being handled */
+
     struct duty_peers peers;
     uint64_t look_for_peers_us; /* when duty_peers_look is due */
     struct duty_majority majority;
@@ -211,218 +213,218 @@ struct cluster_duties {
 
 /* Give the peer actors and the listener the identity of this node and the members, which they announce to other
  * nodes. */
-void duty_identity_announce(struct raft_actor *a);
+void duty_identity_announce(struct cluster_duties *d);
 /* Prepares a list of members for handshakes: clears joined_as of each member whose admission is not committed. If the
  * admission is lost, another node may still get that id. */
-void duty_identity_hide_uncommitted(const struct raft_actor *a, struct configuration *c);
+void duty_identity_hide_uncommitted(const struct cluster_duties *d, struct configuration *c);
 /* Log it if this node is not among the members. */
-void duty_identity_log(const struct raft_actor *a, const struct configuration *members);
+void duty_identity_log(const struct cluster_duties *d, const struct configuration *members);
 /* Keep the start of another member, so that this node recognises older files of that member, even after its own
  * restart. */
-void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello);
+void duty_identity_remember(struct cluster_duties *d, const struct peer_hello *hello);
 
 /* ---- duty_alarms.c ------------------------------------------------------------------------------------- */
 
-void duty_alarms_take(struct raft_actor *a, const struct group_actors *group);
+void duty_alarms_take(struct cluster_duties *d, const struct group_actors *group);
 /* Adds each replica of this node to the actors that RAFT_CHECK_STATE visits. */
-void duty_alarms_visit(const struct raft_actor *a, struct node_metrics *metrics);
+void duty_alarms_visit(const struct cluster_duties *d, struct node_metrics *metrics);
 
 /* ---- duty_groups.c ------------------------------------------------------------------------------------- */
 
 /* A data group runs on this node now. Tell it the members and the connected nodes. */
-void duty_groups_add(struct raft_actor *a, const struct group_actors *actors);
+void duty_groups_add(struct cluster_duties *d, const struct group_actors *actors);
 /* These tell the data groups that the members or their standings have changed, or that a connection was made or
  * broke. */
-void duty_groups_identity(const struct raft_actor *a);
-void duty_groups_standings(const struct raft_actor *a);
+void duty_groups_identity(const struct cluster_duties *d);
+void duty_groups_standings(const struct cluster_duties *d);
 /* Renews the node_view of all groups. Call it before the effects of a FLUSH are carried out. */
-void duty_groups_view(struct raft_actor *a, const struct raft_status *status);
-void duty_groups_up(const struct raft_actor *a, const struct raft_peer_up *up);
-void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *down);
+void duty_groups_view(struct cluster_duties *d, const struct raft_status *status);
+void duty_groups_up(const struct cluster_duties *d, const struct raft_peer_up *up);
+void duty_groups_down(const struct cluster_duties *d, const struct raft_peer_down *down);
 
 /* ---- duty_map.c ---------------------------------------------------------------------------------------- */
 
 /* Propose the first map of partitions if this node leads and there is none. Call it before
  * raft_proposals_flush_leader_only. */
-void duty_map_flush(struct raft_actor *a, uint64_t now_us);
+void duty_map_flush(struct cluster_duties *d, uint64_t now_us);
 /* Proposes a version of the map, which is freed. It is dropped unless this node leads. */
-void duty_map_propose(struct raft_actor *a, struct partition_map *next);
+void duty_map_propose(struct cluster_duties *d, struct partition_map *next);
 /* Stores the map that group 0 has applied. The map moves. */
-void duty_map_take(struct raft_actor *a, struct partition_map *map);
+void duty_map_take(struct cluster_duties *d, struct partition_map *map);
 
 /* ---- duty_majority.c ----------------------------------------------------------------------------------- */
 
 /* Call it after the core's FLUSH. */
-void duty_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+void duty_majority_flush(struct cluster_duties *d, const struct raft_status *status, uint64_t now_us);
 
 /* ---- duty_rights.c ------------------------------------------------------------------------------------- */
 
-/* Call it before the core gets the tail of the log. */
-void duty_rights_init(struct raft_actor *a, uint64_t now_us);
+void duty_rights_init(struct duty_rights *r, const struct config *config, const struct raft_boot *boot,
+                      uint64_t now_us);
 /* Call it after the core's FLUSH, before its effects are carried out. True: rights.in_doubt has changed. */
-bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+bool duty_rights_flush(struct cluster_duties *d, const struct raft_status *status, uint64_t now_us);
 /* The index of the last entry that may change users or roles, for an answer of the sequencer. 0: a member may be too
  * old to read that field. */
-uint64_t duty_rights_told(const struct raft_actor *a);
+uint64_t duty_rights_told(const struct cluster_duties *d);
 
 /* ---- duty_rivals.c ------------------------------------------------------------------------------------- */
 
-void duty_rivals_init(struct raft_actor *a, uint64_t now_us);
+void duty_rivals_init(struct cluster_duties *d, uint64_t now_us);
 /* These handle RAFT_RIVAL and RAFT_PEER_UP. The message is borrowed. */
-void duty_rivals_take(struct raft_actor *a, const struct raft_rival *m, uint64_t now_us);
-void duty_rivals_peer_up(struct raft_actor *a, const struct raft_peer_up *up);
+void duty_rivals_take(struct cluster_duties *d, const struct raft_rival *m, uint64_t now_us);
+void duty_rivals_peer_up(struct cluster_duties *d, const struct raft_peer_up *up);
 /* Whether every node that the configuration file leads to is connected, so that none of them is a rival. */
-bool duty_rivals_are_excluded(const struct raft_actor *a);
-bool duty_rivals_allow_clients(const struct raft_actor *a, uint64_t now_us);
+bool duty_rivals_are_excluded(const struct cluster_duties *d);
+bool duty_rivals_allow_clients(const struct cluster_duties *d, uint64_t now_us);
 /* Updates duties->rivals.yield, and wakes a dormant cluster when it may serve. */
-void duty_rivals_flush(struct raft_actor *a, uint64_t now_us);
-void duty_rivals_metrics(const struct raft_actor *a, struct node_metrics *metrics);
+void duty_rivals_flush(struct cluster_duties *d, uint64_t now_us);
+void duty_rivals_metrics(const struct cluster_duties *d, struct node_metrics *metrics);
 
 /* ---- duty_strict.c ------------------------------------------------------------------------------------- */
 
 /* For a request of this node's clients. False: it is refused with ERR_UNHEALTHY. */
-bool duty_strict_allows(const struct raft_actor *a, const struct member_request *request, uint64_t now_us);
+bool duty_strict_allows(const struct cluster_duties *d, const struct member_request *request, uint64_t now_us);
 
 /* ---- duty_port.c --------------------------------------------------------------------------------------- */
 
 /* Decide what the client port accepts. True: it has changed. */
-bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+bool duty_port_flush(struct cluster_duties *d, const struct raft_status *status, uint64_t now_us);
 
 /* ---- duty_bootstrap.c ----------------------------------------------------------------------------------- */
 
 /* How long a node that starts first waits for a call from an existing cluster. */
-uint64_t duty_bootstrap_quiet_us(const struct raft_actor *a);
+uint64_t duty_bootstrap_quiet_us(const struct cluster_duties *d);
 /* DNS has named these nodes. */
-void duty_bootstrap_seeds(struct raft_actor *a, const struct raft_seeds *seeds, uint64_t now_us);
+void duty_bootstrap_seeds(struct cluster_duties *d, const struct raft_seeds *seeds, uint64_t now_us);
 /* If this node belongs to no cluster, create one or join one when the answers of the other nodes allow it. */
-void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us);
+void duty_bootstrap_consider(struct cluster_duties *d, uint64_t now_us);
 
 /* ---- duty_sequencer.c ---------------------------------------------------------------------------------- */
 
-void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m);
-void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *state);
-void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us);
+void duty_sequencer_received(struct cluster_duties *d, const struct raft_message *m);
+void duty_sequencer_take_state(struct cluster_duties *d, const struct raft_sequencer_state *state);
+void duty_sequencer_flush(struct cluster_duties *d, uint64_t now_us);
 
 /* ---- duty_sickness.c ----------------------------------------------------------------------------------- */
 
 /* Handles RAFT_PING. The message is borrowed. */
-void duty_sickness_received(struct raft_actor *a, const struct raft_message *message);
-void duty_sickness_peer_up(struct raft_actor *a, uint64_t id);
+void duty_sickness_received(struct cluster_duties *d, const struct raft_message *message);
+void duty_sickness_peer_up(struct cluster_duties *d, uint64_t id);
 /* A write of the log has ended. write_us is that of struct raft_durable. */
-void duty_sickness_written(struct raft_actor *a, uint64_t write_us);
+void duty_sickness_written(struct cluster_duties *d, uint64_t write_us);
 /* Handles RAFT_BEHIND. */
-void duty_sickness_behind(struct raft_actor *a);
+void duty_sickness_behind(struct cluster_duties *d);
 /* Pings and judges, if sickness.tick_us has come. */
-void duty_sickness_flush(struct raft_actor *a, uint64_t now_us);
+void duty_sickness_flush(struct cluster_duties *d, uint64_t now_us);
 /* The vitals of a member, which may be this node. NULL: there are no recent ones. Borrowed until the next message. */
-const struct vitals *duty_sickness_vitals(const struct raft_actor *a, uint64_t id);
+const struct vitals *duty_sickness_vitals(const struct cluster_duties *d, uint64_t id);
 /* Whether the member has left a ping unanswered for about an election timeout. */
-bool duty_sickness_is_silent(const struct raft_actor *a, uint64_t id);
-void duty_sickness_report(const struct raft_actor *a, struct sickness_report *out);
+bool duty_sickness_is_silent(const struct cluster_duties *d, uint64_t id);
+void duty_sickness_report(const struct cluster_duties *d, struct sickness_report *out);
 
 /* ---- duty_writes.c ------------------------------------------------------------------------------------- */
 
 /* Brings duties->stuck up to date. */
-void duty_writes_look(struct raft_actor *a);
+void duty_writes_look(struct cluster_duties *d);
 
 /* ---- duty_clocks.c ------------------------------------------------------------------------------------- */
 
 /* Handles RAFT_WALL_CLOCK, which brings this machine's clock. */
-void duty_clocks_take_own(struct raft_actor *a, uint64_t offset_us);
+void duty_clocks_take_own(struct cluster_duties *d, uint64_t offset_us);
 /* Handles RAFT_CLOCK of another member. The message is borrowed. */
-void duty_clocks_received(struct raft_actor *a, const struct raft_message *message);
+void duty_clocks_received(struct cluster_duties *d, const struct raft_message *message);
 /* Compares the clocks again soon. Call it when the members, their connections or the leader may have changed. */
-void duty_clocks_hurry(struct raft_actor *a);
-void duty_clocks_flush(struct raft_actor *a, uint64_t now_us);
+void duty_clocks_hurry(struct cluster_duties *d);
+void duty_clocks_flush(struct cluster_duties *d, uint64_t now_us);
 uint64_t duty_clocks_deadline_us(const struct duty_clocks *clocks);
 
 /* ---- duty_times.c -------------------------------------------------------------------------------------- */
 
 /* Handles RAFT_TIMES. The message is borrowed. */
-void duty_times_take(struct raft_actor *a, const struct raft_times *applied);
+void duty_times_take(struct cluster_duties *d, const struct raft_times *applied);
 /* Finds out whether the settled clock has jumped since the newest applied mark, which another node or an earlier run of
  * this node has made. */
-void duty_times_compare_mark(struct raft_actor *a);
+void duty_times_compare_mark(struct cluster_duties *d);
 /* The cluster's clock has just jumped. */
-void duty_times_note_jump(struct raft_actor *a, int64_t jump_ms);
+void duty_times_note_jump(struct cluster_duties *d, int64_t jump_ms);
 /* On the leader: appends a mark if one is due. */
-void duty_times_flush(struct raft_actor *a, uint64_t now_us);
+void duty_times_flush(struct cluster_duties *d, uint64_t now_us);
 
 /* ---- duty_status.c ------------------------------------------------------------------------------------- */
 
 /* Sends struct client_state to all that use it. */
-void duty_status_tell(const struct raft_actor *a);
-void duty_status_tell_supervisor(const struct raft_actor *a);
+void duty_status_tell(const struct cluster_duties *d);
+void duty_status_tell_supervisor(const struct cluster_duties *d);
 
 /* ---- duty_backups.c ------------------------------------------------------------------------------------ */
 
 /* The cluster's clock has just jumped. */
-void duty_backups_note_jump(struct raft_actor *a);
+void duty_backups_note_jump(struct cluster_duties *d);
 /* Stores a copy of the status of backups that group 0 has applied. */
-void duty_backups_take(struct raft_actor *a, const struct backup_status *status);
+void duty_backups_take(struct cluster_duties *d, const struct backup_status *status);
 /* Handles RAFT_BACKUP_WORD. The message is borrowed. */
-void duty_backups_take_word(struct raft_actor *a, const struct raft_backup_word *word);
-void duty_backups_view(const struct raft_actor *a, struct backup_view *out);
-void duty_backups_service(const struct raft_actor *a, struct backup_service *out);
+void duty_backups_take_word(struct cluster_duties *d, const struct raft_backup_word *word);
+void duty_backups_view(const struct cluster_duties *d, struct backup_view *out);
+void duty_backups_service(const struct cluster_duties *d, struct backup_service *out);
 
 /* ---- duty_calls.c -------------------------------------------------------------------------------------- */
 
 /* Handles RAFT_FORWARDED_CALL. The message moves. */
-void duty_calls_send(struct raft_actor *a, struct forwarded_call *m);
+void duty_calls_send(struct cluster_duties *d, struct forwarded_call *m);
 /* Handles RAFT_RELAY. The message is borrowed. */
-void duty_calls_received(struct raft_actor *a, const struct raft_message *message);
+void duty_calls_received(struct cluster_duties *d, const struct raft_message *message);
 
 /* ---- duty_reports.c ------------------------------------------------------------------------------------ */
 
 /* Handles RAFT_REPORTS. The message moves. */
-void duty_reports_take(struct raft_actor *a, struct group_reports *reports);
+void duty_reports_take(struct cluster_duties *d, struct group_reports *reports);
 /* Returns what this node knows of all groups. The view is valid until the next message. */
-struct groups_view duty_reports_view(const struct raft_actor *a);
+struct groups_view duty_reports_view(const struct cluster_duties *d);
 /* Whether each data group has reported a leader, or is known to lack one. */
-bool duty_reports_are_complete(const struct raft_actor *a);
+bool duty_reports_are_complete(const struct cluster_duties *d);
 /* Updates duties->blocked. Call it when a peer has connected or disconnected, or the members have changed. */
-void duty_reports_find_blocked(struct raft_actor *a);
-void duty_reports_outlook(const struct raft_actor *a, struct outlook *out);
+void duty_reports_find_blocked(struct cluster_duties *d);
+void duty_reports_outlook(const struct cluster_duties *d, struct outlook *out);
 /* Call it when duties->space has a new measurement of this node's disk. */
-void duty_reports_take_space(struct raft_actor *a);
+void duty_reports_take_space(struct cluster_duties *d);
 /* Whether the data groups keep their majorities if the cluster has only these members. ERR_MEMBER_NEEDED: one would
  * not. ERR_CHANGE_PENDING: that is not known yet, so ask again. */
-MUST_USE enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view *view,
+MUST_USE enum err duty_reports_allow(const struct cluster_duties *d, const struct pilot_view *view,
                                      const struct configuration *cluster);
 
 /* ---- duty_members.c ------------------------------------------------------------------------------------ */
 
 /* Gives the core of the leader the next members. may_return and the errors are those of raft.h,
  * CHANGE_CONFIGURATION. */
-MUST_USE enum err duty_members_propose(struct raft_actor *a, const struct configuration *target, bool may_return,
+MUST_USE enum err duty_members_propose(struct cluster_duties *d, const struct configuration *target, bool may_return,
                                        uint64_t now_us);
 /* RAFT_MEMBERS and its reply; borrowed. */
-void duty_members_forwarded(struct raft_actor *a, const struct raft_message *message, uint64_t now_us);
-void duty_members_replied(struct raft_actor *a, const struct raft_message *message);
+void duty_members_forwarded(struct cluster_duties *d, const struct raft_message *message, uint64_t now_us);
+void duty_members_replied(struct cluster_duties *d, const struct raft_message *message);
 /* When it is due: run the autopilot, admit nodes, and raise the feature level. `before` is the status that
  * raft_members_flush has returned. */
-void duty_members_look(struct raft_actor *a, const struct raft_status *before, uint64_t now_us);
+void duty_members_look(struct cluster_duties *d, const struct raft_status *before, uint64_t now_us);
 
 /* ---- duty_pilot.c -------------------------------------------------------------------------------------- */
 
 /* Ask the autopilot and carry out its decision. Does nothing unless this node leads. */
-void duty_pilot_look(struct raft_actor *a, uint64_t now_us);
+void duty_pilot_look(struct cluster_duties *d, uint64_t now_us);
 /* Notes the leader's last change, for operators. */
-void duty_pilot_changed(struct raft_actor *a, const char *reason, uint64_t now_us);
+void duty_pilot_changed(struct cluster_duties *d, const char *reason, uint64_t now_us);
 
 /* ---- duty_balance.c ------------------------------------------------------------------------------------ */
 
 /* On the leader: makes the plan, and begins its first move if that is due. */
-void duty_balance_look(struct raft_actor *a, uint64_t now_us);
+void duty_balance_look(struct cluster_duties *d, uint64_t now_us);
 
 /* ---- duty_removal.c ------------------------------------------------------------------------------------ */
 
 /* Notes which members are not connected. Every node calls it about once a second. */
-void duty_removal_observe(struct raft_actor *a, uint64_t now_us);
+void duty_removal_observe(struct cluster_duties *d, uint64_t now_us);
 /* Removes a member that has been silent for remove_after_s. Only the leader calls this and the next two functions. */
-void duty_removal_look(struct raft_actor *a, uint64_t now_us);
+void duty_removal_look(struct cluster_duties *d, uint64_t now_us);
 /* These remove a silent member for a new node that needs its place or its address. True: the removal has begun. */
-bool duty_removal_free_place(struct raft_actor *a, uint64_t now_us);
-bool duty_removal_free_address(struct raft_actor *a, const char *address, uint64_t now_us);
+bool duty_removal_free_place(struct cluster_duties *d, uint64_t now_us);
+bool duty_removal_free_address(struct cluster_duties *d, const char *address, uint64_t now_us);
 
 #endif

@@ -8,22 +8,21 @@
 
 #include <string.h>
 
-void duty_alarms_take(struct raft_actor *a, const struct group_actors *group)
+void duty_alarms_take(struct cluster_duties *d, const struct group_actors *group)
 {
-    size_t at = group_links_find(&a->duties->groups, group->group);
-    if (at != SIZE_MAX && a->duties->groups.items[at].raft == group->raft) {
-        a->duties->groups.items[at].condition = group->condition;
-        a->checks.judges = true;
+    size_t at = group_links_find(&d->groups, group->group);
+    if (at != SIZE_MAX && d->groups.items[at].raft == group->raft) {
+        d->groups.items[at].condition = group->condition;
+        raft_checks_judge_again(d->replica.actor);
     }
 }
 
-void duty_alarms_look(struct raft_actor *a)
+void duty_alarms_look(struct cluster_duties *d, struct raft_checks *c)
 {
-    struct raft_checks *c = &a->checks;
-    struct alarm own = {.member = a->own.member_id, .condition = c->own.condition};
+    struct alarm own = {.member = d->replica.own->member_id, .condition = c->own.condition};
     struct alarms all = {0};
-    for (size_t i = 1; i < a->duties->groups.count; i++) {
-        const struct group_actors *group = &a->duties->groups.items[i];
+    for (size_t i = 1; i < d->groups.count; i++) {
+        const struct group_actors *group = &d->groups.items[i];
         if (group->condition > own.condition) {
             own.condition = group->condition;
             own.group = group->group;
@@ -39,17 +38,17 @@ void duty_alarms_look(struct raft_actor *a)
             all.items[all.count++] = *alarm;
         }
     }
-    if (memcmp(&all, &a->duties->alarms, sizeof(all)) != 0) {
-        a->duties->alarms = all;
-        a->effects.state_changed = true;
+    if (memcmp(&all, &d->alarms, sizeof(all)) != 0) {
+        d->alarms = all;
+        raft_status_touch(d->replica.actor);
     }
 }
 
-void duty_alarms_visit(const struct raft_actor *a, struct node_metrics *metrics)
+void duty_alarms_visit(const struct cluster_duties *d, struct node_metrics *metrics)
 {
-    for (size_t i = a->duties->groups.count; i-- > 0;) {
-        if (a->duties->groups.items[i].group != GROUP_BATCHER) {
-            node_metrics_visit(metrics, a->duties->groups.items[i].raft, RAFT_CHECK_STATE);
+    for (size_t i = d->groups.count; i-- > 0;) {
+        if (d->groups.items[i].group != GROUP_BATCHER) {
+            node_metrics_visit(metrics, d->groups.items[i].raft, RAFT_CHECK_STATE);
         }
     }
 }

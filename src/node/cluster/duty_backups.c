@@ -11,49 +11,49 @@
 /* Added to the time of a jump, because a follower's cluster time is behind the stamps of the leader. */
 #define JUMP_MARGIN_US UINT64_C(1000000)
 
-void duty_backups_note_jump(struct raft_actor *a)
+void duty_backups_note_jump(struct cluster_duties *d)
 {
     struct raft_status status;
-    raft_status(a->core, &status);
-    a->duties->backups.jumped_us = status.cluster_time_us + JUMP_MARGIN_US;
+    raft_status(d->replica.core, &status);
+    d->backups.jumped_us = status.cluster_time_us + JUMP_MARGIN_US;
 }
 
-void duty_backups_take(struct raft_actor *a, const struct backup_status *status)
+void duty_backups_take(struct cluster_duties *d, const struct backup_status *status)
 {
-    struct backup_status *own = &a->duties->backups.status;
+    struct backup_status *own = &d->backups.status;
     bool era_changes = stamp_era(own->last.report.archived_ms) != stamp_era(status->last.report.archived_ms);
     *own = *status;
     if (era_changes) {
-        duty_status_tell(a);
+        duty_status_tell(d);
     }
 }
 
-void duty_backups_take_word(struct raft_actor *a, const struct raft_backup_word *word)
+void duty_backups_take_word(struct cluster_duties *d, const struct raft_backup_word *word)
 {
-    struct duty_backups *b = &a->duties->backups;
-    if (word->is_refusal && a->config.backup.to[0] == '\0') {
+    struct duty_backups *b = &d->backups;
+    if (word->is_refusal && d->replica.config->backup.to[0] == '\0') {
         /* This node has no backup service, so the refused caller was some other client. */
         return;
     }
-    b->heard_us = a->now_us;
+    b->heard_us = d->now_us;
     memcpy(b->problem, word->problem, sizeof(b->problem));
 }
 
-void duty_backups_view(const struct raft_actor *a, struct backup_view *out)
+void duty_backups_view(const struct cluster_duties *d, struct backup_view *out)
 {
     struct raft_status raft;
-    struct backup_status status = a->duties->backups.status;
-    raft_status(a->core, &raft);
-    status.jumped_us = MAX(a->duties->backups.jumped_us, status.jumped_us);
+    struct backup_status status = d->backups.status;
+    raft_status(d->replica.core, &raft);
+    status.jumped_us = MAX(d->backups.jumped_us, status.jumped_us);
     out->last = status.last;
-    out->ages = backup_ages_of(&status, raft.cluster_time_us, duties_clock_ms(a));
+    out->ages = backup_ages_of(&status, raft.cluster_time_us, duties_clock_ms(d));
 }
 
-void duty_backups_service(const struct raft_actor *a, struct backup_service *out)
+void duty_backups_service(const struct cluster_duties *d, struct backup_service *out)
 {
-    const struct duty_backups *b = &a->duties->backups;
-    const struct config_backup *settings = &a->config.backup;
-    uint64_t silent_us = MAX(a->now_us, b->heard_us) - b->heard_us;
+    const struct duty_backups *b = &d->backups;
+    const struct config_backup *settings = &d->replica.config->backup;
+    uint64_t silent_us = MAX(d->now_us, b->heard_us) - b->heard_us;
     *out = (struct backup_service){.configured = settings->to[0] != '\0',
                                    .lacks_key = settings->encrypt_to[0] != '\0' && settings->identity_file[0] == '\0',
                                    .full_every_s = settings->full_every_s,

@@ -8,35 +8,34 @@
  * open files. */
 #define MOVE_PATIENCE_TIMEOUTS 600
 
-static void begin_move(struct raft_actor *a, const struct balance_decision *decision, uint64_t now_us)
+static void begin_move(struct cluster_duties *d, const struct balance_decision *decision, uint64_t now_us)
 {
     struct partition_map next;
-    partition_map_copy(&a->duties->map, &next);
+    partition_map_copy(&d->map, &next);
     partition_place_as(&next.items[decision->at], &decision->place);
     next.version++;
-    duty_map_propose(a, &next);
-    a->duties->moved_us = now_us;
+    duty_map_propose(d, &next);
+    d->moved_us = now_us;
     log_event(LOG_NOTICE, "autopilot moves a partition", "reason=\"%s\"", decision->plan.moves[0]);
-    duty_pilot_changed(a, decision->plan.moves[0], now_us);
+    duty_pilot_changed(d, decision->plan.moves[0], now_us);
 }
 
-void duty_balance_look(struct raft_actor *a, uint64_t now_us)
+void duty_balance_look(struct cluster_duties *d, uint64_t now_us)
 {
-    struct cluster_duties *d = a->duties;
     d->plan.count = 0;
     d->plan.more = false;
     if (!partition_map_has_automatic(&d->map)) {
         return;
     }
-    const struct groups_view groups = duty_reports_view(a);
+    const struct groups_view groups = duty_reports_view(d);
     struct pilot_view *view = mem_alloc(sizeof(*view));
     struct balance_decision *decision = mem_alloc(sizeof(*decision));
-    uint64_t patience_us = MOVE_PATIENCE_TIMEOUTS * 1000 * (uint64_t)a->config.raft.election_timeout_ms;
-    raft_pilot_view(a, now_us, view);
-    balance_decide(view, &groups, now_us - MAX(d->moved_us, a->pilot.led_since_us) < patience_us, decision);
+    uint64_t patience_us = MOVE_PATIENCE_TIMEOUTS * 1000 * (uint64_t)d->replica.config->raft.election_timeout_ms;
+    raft_pilot_view(d->replica.actor, now_us, view);
+    balance_decide(view, &groups, now_us - MAX(d->moved_us, d->replica.pilot->led_since_us) < patience_us, decision);
     d->plan = decision->plan;
     if (decision->due) {
-        begin_move(a, decision, now_us);
+        begin_move(d, decision, now_us);
     }
     mem_free(decision);
     mem_free(view);

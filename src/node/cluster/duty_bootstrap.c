@@ -7,56 +7,56 @@
 
 #include <string.h>
 
-static void log_dns_waiting(const struct raft_actor *a, const struct bootstrap_decision *decision)
+static void log_dns_waiting(const struct cluster_duties *d, const struct bootstrap_decision *decision)
 {
-    const struct bootstrap_answer *answer = &a->duties->answer;
+    const struct bootstrap_answer *answer = &d->answer;
     const char *reason = "all nodes that DNS names must be empty, be connected, and have the same answer";
-    if (answer->count < a->config.expect) {
+    if (answer->count < d->replica.config->expect) {
         reason = "DNS names fewer nodes than expect says, and none has answered for a cluster";
     } else if (!answer->names_own) {
         reason = "DNS does not name this node yet, and no named node has answered for a cluster";
-    } else if (a->own.answer_digest == 0) {
+    } else if (d->replica.own->answer_digest == 0) {
         reason = "the answer from DNS is new, and a member of a cluster may still call";
     }
     log_event(LOG_NOTICE, "waiting for nodes from DNS",
-              "address=%s named=%zu expect=%" PRIu32 " agreeing=%zu reason=\"%s\"", a->own.peer, answer->count,
-              a->config.expect, decision->heard_count + (a->own.answer_digest != 0), reason);
+              "address=%s named=%zu expect=%" PRIu32 " agreeing=%zu reason=\"%s\"", d->replica.own->peer, answer->count,
+              d->replica.config->expect, decision->heard_count + (d->replica.own->answer_digest != 0), reason);
 }
 
-static void log_missing_members(const struct raft_actor *a, const struct bootstrap_decision *decision,
+static void log_missing_members(const struct cluster_duties *d, const struct bootstrap_decision *decision,
                                 const char *missing)
 {
-    if (a->config.joins_only && (a->config.expect != 0 || !config_finds_others(&a->config))) {
+    if (d->replica.config->joins_only && (d->replica.config->expect != 0 || !config_finds_others(d->replica.config))) {
         log_event(LOG_NOTICE, "waiting for a member of the cluster",
                   "reason=\"the archive may have backups, so this node creates no cluster\"");
-    } else if (a->config.expect != 0) {
-        log_dns_waiting(a, decision);
-    } else if (config_finds_others(&a->config)) {
+    } else if (d->replica.config->expect != 0) {
+        log_dns_waiting(d, decision);
+    } else if (config_finds_others(d->replica.config)) {
         log_event(LOG_NOTICE, "waiting for a member of the cluster",
                   "reason=\"join or DNS names members, and none has answered yet\"");
-    } else if (a->config.member_count == 1) {
+    } else if (d->replica.config->member_count == 1) {
         log_event(LOG_NOTICE, "listening for a cluster of this name",
                   "reason=\"this node creates one unless a member calls within %" PRIu64 " ms\"",
-                  duty_bootstrap_quiet_us(a) / 1000);
+                  duty_bootstrap_quiet_us(d) / 1000);
     } else {
         log_event(LOG_NOTICE, "waiting for the other members",
                   "heard=%zu of=%zu next_missing=%s reason=\"the cluster is created only when all "
                   "listed members answer that they are empty\"",
-                  decision->heard_count, a->config.member_count - 1, missing);
+                  decision->heard_count, d->replica.config->member_count - 1, missing);
     }
 }
 
-static void log_waiting(struct raft_actor *a, const struct bootstrap_decision *decision)
+static void log_waiting(struct cluster_duties *d, const struct bootstrap_decision *decision)
 {
     /* With `expect`, the line names no peer but the number of those that agree. */
-    size_t subject =
-        a->config.expect != 0 && decision->action == BOOTSTRAP_WAIT ? decision->heard_count : decision->peer_index;
-    if (decision->action == a->duties->bootstrap_logged && subject == a->duties->bootstrap_logged_peer) {
+    size_t subject = d->replica.config->expect != 0 && decision->action == BOOTSTRAP_WAIT ? decision->heard_count
+                                                                                          : decision->peer_index;
+    if (decision->action == d->bootstrap_logged && subject == d->bootstrap_logged_peer) {
         return;
     }
-    a->duties->bootstrap_logged = decision->action;
-    a->duties->bootstrap_logged_peer = subject;
-    const char *peer = duty_peers_name(&a->duties->peers, decision->peer_index);
+    d->bootstrap_logged = decision->action;
+    d->bootstrap_logged_peer = subject;
+    const char *peer = duty_peers_name(&d->peers, decision->peer_index);
     switch (decision->action) {
     case BOOTSTRAP_LISTS_DIFFER:
         log_event(LOG_ERROR, "cannot create the cluster",
@@ -81,7 +81,7 @@ static void log_waiting(struct raft_actor *a, const struct bootstrap_decision *d
                   "peer=%s reason=\"its cluster was just restored, or has been replaced; see its log\"", peer);
         break;
     case BOOTSTRAP_WAIT:
-        log_missing_members(a, decision, peer);
+        log_missing_members(d, decision, peer);
         break;
     case BOOTSTRAP_FOUND:
     case BOOTSTRAP_JOIN:
@@ -99,26 +99,27 @@ NO_RETURN static void restart_to_restore(const struct config *config)
     actor_start_again(LOG_NOTICE, "restoring the cluster from an archive", config->backup.restore_from);
 }
 
-static void found_cluster(struct raft_actor *a, uint64_t now_us)
+static void found_cluster(struct cluster_duties *d, uint64_t now_us)
 {
     uint64_t cluster_id = 0;
     while (cluster_id == 0) {
-        cluster_id = random_next(&a->random_state);
+        cluster_id = random_next(d->replica.random_state);
     }
     struct configuration configuration;
-    bootstrap_configuration(&a->config, &a->own, a->peers.heard, a->peers.count, cluster_id, &configuration);
+    bootstrap_configuration(d->replica.config, d->replica.own, d->replica.peers->heard, d->replica.peers->count,
+                            cluster_id, &configuration);
 
     struct log_cluster_id *id = MSG_NEW(struct log_cluster_id, LOG_CLUSTER_ID, NULL);
     id->cluster_id = cluster_id;
-    ACTOR_SEND(a->to.log, id);
+    ACTOR_SEND(d->replica.to->log, id);
 
-    a->own.cluster_id = cluster_id;
-    a->own.empty = false;
+    d->replica.own->cluster_id = cluster_id;
+    d->replica.own->empty = false;
     struct raft_event event = {.type = RAFT_EVENT_BOOTSTRAP, .now_us = now_us, .configuration = &configuration};
-    raft_actor_step(a, &event);
-    a->duties->bootstrap_pending = true;
-    log_event(LOG_NOTICE, "creating the cluster", "cluster=%s cluster_id=%016" PRIx64 " members=%zu", a->own.cluster,
-              cluster_id, configuration.count);
+    raft_actor_step(d->replica.actor, &event);
+    d->bootstrap_pending = true;
+    log_event(LOG_NOTICE, "creating the cluster", "cluster=%s cluster_id=%016" PRIx64 " members=%zu",
+              d->replica.own->cluster, cluster_id, configuration.count);
 }
 
 /*
@@ -136,85 +137,86 @@ static void found_cluster(struct raft_actor *a, uint64_t now_us)
  */
 #define QUIET_DIAL_TIMEOUTS 2
 
-uint64_t duty_bootstrap_quiet_us(const struct raft_actor *a)
+uint64_t duty_bootstrap_quiet_us(const struct cluster_duties *d)
 {
-    uint64_t timeout_ms = a->config.raft.election_timeout_ms;
+    uint64_t timeout_ms = d->replica.config->raft.election_timeout_ms;
     uint64_t dial_us = QUIET_DIAL_TIMEOUTS * 1000 * timeout_ms;
-    if (a->config.bootstrap || a->config.expect != 0) {
+    if (d->replica.config->bootstrap || d->replica.config->expect != 0) {
         return peer_stall_us(timeout_ms) + dial_us;
     }
-    return a->config.founds_at_once ? 0 : dial_us;
+    return d->replica.config->founds_at_once ? 0 : dial_us;
 }
 
 /* Tells the other nodes with which answer from DNS this node would create a cluster. */
-static void announce_answer(struct raft_actor *a, uint64_t digest)
+static void announce_answer(struct cluster_duties *d, uint64_t digest)
 {
-    if (digest != a->own.answer_digest) {
-        a->own.answer_digest = digest;
-        a->own.answer_number++;
-        a->duties->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
-        duty_identity_announce(a);
+    if (digest != d->replica.own->answer_digest) {
+        d->replica.own->answer_digest = digest;
+        d->replica.own->answer_number++;
+        d->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
+        duty_identity_announce(d);
     }
 }
 
 /* The archive has turned out to be empty after the start (node/process/archive_check.h), so the others may now create a
  * cluster with this node. */
-static void lift_bar(struct raft_actor *a)
+static void lift_bar(struct cluster_duties *d)
 {
-    if (a->own.bootstrap && !a->config.bootstrap && !a->config.joins_only) {
-        a->own.bootstrap = false;
-        a->own.answer_number++;
-        a->duties->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
-        duty_identity_announce(a);
+    if (d->replica.own->bootstrap && !d->replica.config->bootstrap && !d->replica.config->joins_only) {
+        d->replica.own->bootstrap = false;
+        d->replica.own->answer_number++;
+        d->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
+        duty_identity_announce(d);
     }
 }
 
-void duty_bootstrap_seeds(struct raft_actor *a, const struct raft_seeds *seeds, uint64_t now_us)
+void duty_bootstrap_seeds(struct cluster_duties *d, const struct raft_seeds *seeds, uint64_t now_us)
 {
-    struct cluster_duties *d = a->duties;
-    const struct bootstrap_answer answer = bootstrap_answer_of(&a->config, seeds);
-    if (a->config.expect != 0 && raft_actor_is_blank(a) && answer.digest != d->answer.digest) {
+    const struct bootstrap_answer answer = bootstrap_answer_of(d->replica.config, seeds);
+    if (d->replica.config->expect != 0 && raft_actor_is_blank(d->replica.actor) && answer.digest != d->answer.digest) {
         d->answer = answer;
-        d->quiet_at_us = now_us + duty_bootstrap_quiet_us(a);
+        d->quiet_at_us = now_us + duty_bootstrap_quiet_us(d);
         d->bootstrap_dirty = true;
         d->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
     }
 }
 
-void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
+void duty_bootstrap_consider(struct cluster_duties *d, uint64_t now_us)
 {
-    bool quiet = now_us >= a->duties->quiet_at_us;
-    if (!raft_actor_is_blank(a) || (!a->duties->bootstrap_dirty && quiet == a->duties->quiet_seen)) {
+    bool quiet = now_us >= d->quiet_at_us;
+    if (!raft_actor_is_blank(d->replica.actor) || (!d->bootstrap_dirty && quiet == d->quiet_seen)) {
         return;
     }
-    a->duties->bootstrap_dirty = false;
-    a->duties->quiet_seen = quiet;
-    lift_bar(a);
-    struct bootstrap_decision decision = bootstrap_decide(&a->config, &a->own, a->peers.heard, a->peers.count, quiet);
-    if (a->config.expect != 0 && !a->config.joins_only) {
-        const struct bootstrap_answer *answer = &a->duties->answer;
+    d->bootstrap_dirty = false;
+    d->quiet_seen = quiet;
+    lift_bar(d);
+    struct bootstrap_decision decision =
+        bootstrap_decide(d->replica.config, d->replica.own, d->replica.peers->heard, d->replica.peers->count, quiet);
+    if (d->replica.config->expect != 0 && !d->replica.config->joins_only) {
+        const struct bootstrap_answer *answer = &d->answer;
         bool waits = decision.action == BOOTSTRAP_WAIT;
-        announce_answer(a,
-                        waits && quiet && answer->names_own && answer->count >= a->config.expect ? answer->digest : 0);
+        announce_answer(
+            d, waits && quiet && answer->names_own && answer->count >= d->replica.config->expect ? answer->digest : 0);
         if (waits) {
-            decision = bootstrap_decide_by_dns(&a->own, a->peers.heard, a->peers.count, answer);
+            decision =
+                bootstrap_decide_by_dns(d->replica.own, d->replica.peers->heard, d->replica.peers->count, answer);
         }
     }
     switch (decision.action) {
     case BOOTSTRAP_FOUND:
-        if (a->config.backup.restore_from[0] != '\0') {
-            restart_to_restore(&a->config);
+        if (d->replica.config->backup.restore_from[0] != '\0') {
+            restart_to_restore(d->replica.config);
         }
-        found_cluster(a, now_us);
+        found_cluster(d, now_us);
         break;
     case BOOTSTRAP_JOIN: {
         struct log_cluster_id *id = MSG_NEW(struct log_cluster_id, LOG_CLUSTER_ID, NULL);
         id->cluster_id = decision.cluster_id;
-        ACTOR_SEND(a->to.log, id);
-        a->own.cluster_id = decision.cluster_id;
+        ACTOR_SEND(d->replica.to->log, id);
+        d->replica.own->cluster_id = decision.cluster_id;
         log_event(LOG_NOTICE, "joining the cluster", "cluster_id=%016" PRIx64 " told_by=%s", decision.cluster_id,
-                  duty_peers_name(&a->duties->peers, decision.peer_index));
-        duty_identity_announce(a);
+                  duty_peers_name(&d->peers, decision.peer_index));
+        duty_identity_announce(d);
         break;
     }
     case BOOTSTRAP_WAIT:
@@ -222,7 +224,7 @@ void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
     case BOOTSTRAP_TWO_FOUNDERS:
     case BOOTSTRAP_TWO_CLUSTERS:
     case BOOTSTRAP_UNJOINABLE:
-        log_waiting(a, &decision);
+        log_waiting(d, &decision);
         break;
     }
 }

@@ -20,17 +20,19 @@ struct clock_message {
     uint64_t own_us, cluster_us; /* the sender's clocks, since 1970. cluster_us 0: not settled */
 };
 
-static void send_clock(struct raft_actor *a, uint64_t to, bool asks, uint64_t answered_us)
+static void send_clock(struct cluster_duties *d, uint64_t to, bool asks, uint64_t answered_us)
 {
-    const struct cluster_clock *c = &a->duties->clocks.clock;
+    const struct cluster_clock *c = &d->clocks.clock;
     struct buffer chunk = {0};
-    buffer_u64(&chunk, asks ? a->now_us : 0);
+    buffer_u64(&chunk, asks ? d->now_us : 0);
     buffer_u64(&chunk, answered_us);
-    buffer_u64(&chunk, a->now_us + (uint64_t)c->own_offset_us);
-    buffer_u64(&chunk, c->settled ? a->now_us + (uint64_t)c->offset_us : 0);
-    struct raft_message message = {
-        .type = RAFT_CLOCK, .from = a->own.member_id, .to = to, .chunk = bytes_copy(view_of(chunk.data, chunk.size))};
-    raft_actor_send(a, &message);
+    buffer_u64(&chunk, d->now_us + (uint64_t)c->own_offset_us);
+    buffer_u64(&chunk, c->settled ? d->now_us + (uint64_t)c->offset_us : 0);
+    struct raft_message message = {.type = RAFT_CLOCK,
+                                   .from = d->replica.own->member_id,
+                                   .to = to,
+                                   .chunk = bytes_copy(view_of(chunk.data, chunk.size))};
+    raft_actor_send(d->replica.actor, &message);
     buffer_free(&chunk);
 }
 
@@ -46,61 +48,61 @@ static bool decode(struct view chunk, uint64_t now_us, struct clock_message *out
     return !in.failed && out->answered_us <= now_us && out->own_us < most_us && out->cluster_us < most_us;
 }
 
-static void tell_clients(struct raft_actor *a)
+static void tell_clients(struct cluster_duties *d)
 {
-    struct duty_clocks *d = &a->duties->clocks;
-    d->told_offset_us = d->clock.offset_us;
-    for (size_t i = 0; i < a->to.checking_count; i++) {
+    struct duty_clocks *clocks = &d->clocks;
+    clocks->told_offset_us = clocks->clock.offset_us;
+    for (size_t i = 0; i < d->replica.to->checking_count; i++) {
         struct client_wall_clock *m = MSG_NEW(struct client_wall_clock, CLIENT_CLUSTER_CLOCK, NULL);
-        m->offset_us = (uint64_t)d->clock.offset_us;
-        ACTOR_SEND(a->to.clients[i], m);
+        m->offset_us = (uint64_t)clocks->clock.offset_us;
+        ACTOR_SEND(d->replica.to->clients[i], m);
     }
 }
 
-static void exchange_with_all(struct raft_actor *a)
+static void exchange_with_all(struct cluster_duties *d)
 {
-    a->duties->clocks.all_us = a->duties->clocks.next_us = a->now_us;
+    d->clocks.all_us = d->clocks.next_us = d->now_us;
 }
 
-static void decide(struct raft_actor *a)
+static void decide(struct cluster_duties *d)
 {
-    struct duty_clocks *d = &a->duties->clocks;
-    struct clock_view view = {.configuration = raft_configuration(a->core),
-                              .own_id = a->own.member_id,
-                              .leader_id = a->seen.leader,
-                              .marked_ms = a->duties->times.applied_ms,
-                              .now_us = a->now_us};
-    bool was_settled = d->clock.settled;
-    int64_t jump_ms = cluster_clock_decide(&d->clock, &view) / 1000;
-    if (!d->clock.settled) {
+    struct duty_clocks *clocks = &d->clocks;
+    struct clock_view view = {.configuration = raft_configuration(d->replica.core),
+                              .own_id = d->replica.own->member_id,
+                              .leader_id = d->replica.seen->leader,
+                              .marked_ms = d->times.applied_ms,
+                              .now_us = d->now_us};
+    bool was_settled = clocks->clock.settled;
+    int64_t jump_ms = cluster_clock_decide(&clocks->clock, &view) / 1000;
+    if (!clocks->clock.settled) {
         return;
     }
     if (!was_settled) {
-        duty_times_compare_mark(a);
-        exchange_with_all(a);
+        duty_times_compare_mark(d);
+        exchange_with_all(d);
     }
     if (jump_ms != 0) {
         log_event(LOG_NOTICE, "the cluster's clock has jumped",
                   "by_s=%+" PRId64 " consequence=\"--at refuses times near the jump\"", jump_ms / 1000);
-        duty_times_note_jump(a, jump_ms);
-        duty_backups_note_jump(a);
-        exchange_with_all(a);
+        duty_times_note_jump(d, jump_ms);
+        duty_backups_note_jump(d);
+        exchange_with_all(d);
     }
-    int64_t change_us = d->clock.offset_us - d->told_offset_us;
+    int64_t change_us = clocks->clock.offset_us - clocks->told_offset_us;
     if (!was_settled || MAX(change_us, -change_us) > TOLD_ERROR_US) {
-        tell_clients(a);
+        tell_clients(d);
     }
 }
 
-void duty_clocks_take_own(struct raft_actor *a, uint64_t offset_us)
+void duty_clocks_take_own(struct cluster_duties *d, uint64_t offset_us)
 {
-    struct cluster_clock *c = &a->duties->clocks.clock;
+    struct cluster_clock *c = &d->clocks.clock;
     int64_t step_us = (int64_t)offset_us - c->own_offset_us;
     if (c->own_offset_us == 0 || MAX(step_us, -step_us) > CLOCK_TOLERANCE_US) {
-        exchange_with_all(a);
+        exchange_with_all(d);
     }
     c->own_offset_us = (int64_t)offset_us;
-    decide(a);
+    decide(d);
 }
 
 static struct clock_range range_of(uint64_t read_us, uint64_t asked_us, uint64_t now_us)
@@ -108,39 +110,39 @@ static struct clock_range range_of(uint64_t read_us, uint64_t asked_us, uint64_t
     return (struct clock_range){(int64_t)read_us - (int64_t)now_us, (int64_t)read_us - (int64_t)asked_us};
 }
 
-void duty_clocks_received(struct raft_actor *a, const struct raft_message *message)
+void duty_clocks_received(struct cluster_duties *d, const struct raft_message *message)
 {
-    struct cluster_clock *c = &a->duties->clocks.clock;
+    struct cluster_clock *c = &d->clocks.clock;
     struct clock_message m;
-    if (c->own_offset_us == 0 || message->to != a->own.member_id || message->from == a->own.member_id ||
-        !decode(bytes_view(&message->chunk), a->now_us, &m)) {
+    if (c->own_offset_us == 0 || message->to != d->replica.own->member_id ||
+        message->from == d->replica.own->member_id || !decode(bytes_view(&message->chunk), d->now_us, &m)) {
         return;
     }
     if (m.answered_us != 0) {
         const struct member_clock member = {.id = message->from,
-                                            .own = range_of(m.own_us, m.answered_us, a->now_us),
+                                            .own = range_of(m.own_us, m.answered_us, d->now_us),
                                             .settled = m.cluster_us != 0,
-                                            .cluster = range_of(m.cluster_us, m.answered_us, a->now_us)};
+                                            .cluster = range_of(m.cluster_us, m.answered_us, d->now_us)};
         cluster_clock_note(c, &member);
-        decide(a);
+        decide(d);
     }
     if (m.asked_us != 0) {
-        send_clock(a, message->from, m.answered_us == 0, m.asked_us);
+        send_clock(d, message->from, m.answered_us == 0, m.asked_us);
     }
 }
 
-void duty_clocks_hurry(struct raft_actor *a)
+void duty_clocks_hurry(struct cluster_duties *d)
 {
-    a->duties->clocks.next_us = a->now_us;
+    d->clocks.next_us = d->now_us;
 }
 
 /* Forgets the clocks of nodes that are not connected. An answer may come after its sender's connection has ended, or
  * from a node that has no slot here. */
-static void forget_absent(struct raft_actor *a)
+static void forget_absent(struct cluster_duties *d)
 {
-    struct cluster_clock *c = &a->duties->clocks.clock;
+    struct cluster_clock *c = &d->clocks.clock;
     for (size_t i = c->count; i > 0; i--) {
-        if (raft_peers_hello(&a->peers, c->members[i - 1].id) == NULL) {
+        if (raft_peers_hello(d->replica.peers, c->members[i - 1].id) == NULL) {
             cluster_clock_forget(c, c->members[i - 1].id);
         }
     }
@@ -148,38 +150,38 @@ static void forget_absent(struct raft_actor *a)
 
 /* Begins an exchange with the member if its clock is not known well, or if also_if_known. True: its clock is not known
  * well yet. */
-static bool ask_member(struct raft_actor *a, uint64_t id, bool also_if_known)
+static bool ask_member(struct cluster_duties *d, uint64_t id, bool also_if_known)
 {
-    const struct peer_hello *hello = raft_peers_hello(&a->peers, id);
-    if (id == a->own.member_id || hello == NULL) {
+    const struct peer_hello *hello = raft_peers_hello(d->replica.peers, id);
+    if (id == d->replica.own->member_id || hello == NULL) {
         return false;
     }
-    const struct member_clock *known = cluster_clock_find(&a->duties->clocks.clock, id);
+    const struct member_clock *known = cluster_clock_find(&d->clocks.clock, id);
     bool lacks = known == NULL || known->own.most_us - known->own.least_us > (int64_t)EXCHANGE_AGAIN_US;
     if (lacks || also_if_known) {
-        send_clock(a, id, true, 0);
+        send_clock(d, id, true, 0);
     }
     return lacks;
 }
 
-void duty_clocks_flush(struct raft_actor *a, uint64_t now_us)
+void duty_clocks_flush(struct cluster_duties *d, uint64_t now_us)
 {
-    struct duty_clocks *d = &a->duties->clocks;
-    if (now_us < duty_clocks_deadline_us(d)) {
+    struct duty_clocks *clocks = &d->clocks;
+    if (now_us < duty_clocks_deadline_us(clocks)) {
         return;
     }
-    forget_absent(a);
-    decide(a);
-    const struct configuration *members = raft_configuration(a->core);
-    bool asks_all = now_us >= d->all_us;
-    bool looks_again = !d->clock.settled;
+    forget_absent(d);
+    decide(d);
+    const struct configuration *members = raft_configuration(d->replica.core);
+    bool asks_all = now_us >= clocks->all_us;
+    bool looks_again = !clocks->clock.settled;
     for (size_t i = 0; i < members->count; i++) {
-        looks_again = ask_member(a, members->members[i].id, asks_all) || looks_again;
+        looks_again = ask_member(d, members->members[i].id, asks_all) || looks_again;
     }
     if (asks_all) {
-        d->all_us = now_us + EXCHANGE_EVERY_US;
+        clocks->all_us = now_us + EXCHANGE_EVERY_US;
     }
-    d->next_us = looks_again ? MIN(now_us + EXCHANGE_AGAIN_US, d->all_us) : d->all_us;
+    clocks->next_us = looks_again ? MIN(now_us + EXCHANGE_AGAIN_US, clocks->all_us) : clocks->all_us;
 }
 
 uint64_t duty_clocks_deadline_us(const struct duty_clocks *clocks)
@@ -187,7 +189,7 @@ uint64_t duty_clocks_deadline_us(const struct duty_clocks *clocks)
     return clocks->clock.own_offset_us == 0 ? UINT64_MAX : clocks->next_us;
 }
 
-int64_t duties_clock_ms(const struct raft_actor *a)
+int64_t duties_clock_ms(const struct cluster_duties *d)
 {
-    return cluster_clock_ms(&a->duties->clocks.clock, a->now_us);
+    return cluster_clock_ms(&d->clocks.clock, d->now_us);
 }

@@ -18,36 +18,36 @@ static void tell_up(struct actor *to, size_t peer, const struct peer_hello *hell
     ACTOR_SEND(to, m);
 }
 
-static void tell_members(const struct raft_actor *a, struct actor *to, uint32_t kind)
+static void tell_members(const struct cluster_duties *d, struct actor *to, uint32_t kind)
 {
     struct peer_identity *m = MSG_NEW(struct peer_identity, kind, NULL);
-    m->own = a->duties->peers.own;
-    m->configuration = a->peers.configuration;
+    m->own = d->peers.own;
+    m->configuration = d->replica.peers->configuration;
     ACTOR_SEND(to, m);
 }
 
-static void tell_standings(const struct raft_actor *a, const struct group_actors *to)
+static void tell_standings(const struct cluster_duties *d, const struct group_actors *to)
 {
     if (to->group != GROUP_BATCHER) {
         struct raft_standings *m = MSG_NEW(struct raft_standings, RAFT_STANDINGS, NULL);
-        m->standings = a->peers.standings;
+        m->standings = d->replica.peers->standings;
         ACTOR_SEND(to->raft, m);
     }
 }
 
-static void tell_view(const struct raft_actor *a, const struct group_actors *to)
+static void tell_view(const struct cluster_duties *d, const struct group_actors *to)
 {
     if (to->group != GROUP_BATCHER) {
         struct raft_node_view *m = MSG_NEW(struct raft_node_view, RAFT_NODE_VIEW, NULL);
-        m->view = a->peers.view;
+        m->view = d->replica.peers->view;
         ACTOR_SEND(to->raft, m);
     }
 }
 
-static uint32_t round_trip_to(const struct raft_actor *a, uint64_t id)
+static uint32_t round_trip_to(const struct cluster_duties *d, uint64_t id)
 {
-    const struct vitals *own = &a->duties->sickness.own;
-    uint32_t told_us = raft_peers_view_of(&a->peers, id).round_trip_us;
+    const struct vitals *own = &d->sickness.own;
+    uint32_t told_us = raft_peers_view_of(d->replica.peers, id).round_trip_us;
     for (const struct link_figures *link = own->links; link < own->links + own->link_count; link++) {
         uint32_t change_us = MAX(link->round_trip_us, told_us) - MIN(link->round_trip_us, told_us);
         if (link->id == id && change_us > told_us / ROUND_TRIP_CHANGE_PART) {
@@ -67,88 +67,89 @@ static bool views_equal(const struct node_view *left, const struct node_view *ri
     return equal;
 }
 
-void duty_groups_view(struct raft_actor *a, const struct raft_status *status)
+void duty_groups_view(struct cluster_duties *d, const struct raft_status *status)
 {
-    bool sequences = a->revisions.on && status->role == RAFT_LEADER;
-    if (!a->effects.state_changed && !a->duties->links_measured && sequences == a->peers.view.sequences) {
+    bool sequences = d->replica.revisions->on && status->role == RAFT_LEADER;
+    if (!d->replica.effects->state_changed && !d->links_measured && sequences == d->replica.peers->view.sequences) {
         return;
     }
-    a->duties->links_measured = false;
-    const struct configuration *c = raft_configuration(a->core);
+    d->links_measured = false;
+    const struct configuration *c = raft_configuration(d->replica.core);
     struct node_view next = {
         .term = status->voting_suspended ? 0 : status->current_term, .sequences = sequences, .count = c->count};
     for (size_t i = 0; i < c->count; i++) {
         uint64_t id = c->members[i].id;
-        next.members[i] = (struct member_view){.id = id,
-                                               .round_trip_us = round_trip_to(a, id),
-                                               .is_partner = configuration_pair_is_quorum(c, a->own.member_id, id)};
+        next.members[i] =
+            (struct member_view){.id = id,
+                                 .round_trip_us = round_trip_to(d, id),
+                                 .is_partner = configuration_pair_is_quorum(c, d->replica.own->member_id, id)};
     }
-    if (views_equal(&next, &a->peers.view)) {
+    if (views_equal(&next, &d->replica.peers->view)) {
         return;
     }
-    raft_confirm_take_view(a, &next);
-    for (size_t i = 1; i < a->duties->groups.count; i++) { /* the first is group 0 itself */
-        tell_view(a, &a->duties->groups.items[i]);
+    raft_confirm_take_view(d->replica.actor, &next);
+    for (size_t i = 1; i < d->groups.count; i++) { /* the first is group 0 itself */
+        tell_view(d, &d->groups.items[i]);
     }
 }
 
-void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
+void duty_groups_add(struct cluster_duties *d, const struct group_actors *actors)
 {
-    (void)group_links_add(&a->duties->groups, actors);
-    duty_peers_group(&a->duties->peers, actors);
-    a->checks.judges = true; /* so that duty_alarms_look runs again */
+    (void)group_links_add(&d->groups, actors);
+    duty_peers_group(&d->peers, actors);
+    raft_checks_judge_again(d->replica.actor);
     if (actors->raft == NULL) {
         return;
     }
     /* The batcher is added when the cluster gets its first map. Until then the groups actor, relay and multi were told
      * nothing, so they get the members or the state now. */
     if (actors->group == GROUP_BATCHER) {
-        tell_members(a, a->to.groups, GROUPS_IDENTITY);
-        a->effects.state_changed = true;
+        tell_members(d, d->replica.to->groups, GROUPS_IDENTITY);
+        raft_status_touch(d->replica.actor);
     }
-    tell_members(a, actors->raft, RAFT_IDENTITY);
-    tell_view(a, actors);
-    if (a->peers.standings.count > 0) {
-        tell_standings(a, actors);
+    tell_members(d, actors->raft, RAFT_IDENTITY);
+    tell_view(d, actors);
+    if (d->replica.peers->standings.count > 0) {
+        tell_standings(d, actors);
     }
-    for (size_t i = 0; i < a->peers.count; i++) {
-        if (a->peers.heard[i].heard) {
-            tell_up(actors->raft, i, &a->peers.heard[i].hello);
+    for (size_t i = 0; i < d->replica.peers->count; i++) {
+        if (d->replica.peers->heard[i].heard) {
+            tell_up(actors->raft, i, &d->replica.peers->heard[i].hello);
         }
     }
 }
 
 /* The loops of this and the next three functions begin at 1, because the first group of the table is group 0 itself. */
-void duty_groups_identity(const struct raft_actor *a)
+void duty_groups_identity(const struct cluster_duties *d)
 {
-    if (a->to.groups != NULL && a->duties->groups.count > 1) {
-        tell_members(a, a->to.groups, GROUPS_IDENTITY);
+    if (d->replica.to->groups != NULL && d->groups.count > 1) {
+        tell_members(d, d->replica.to->groups, GROUPS_IDENTITY);
     }
-    for (size_t i = 1; i < a->duties->groups.count; i++) {
-        tell_members(a, a->duties->groups.items[i].raft, RAFT_IDENTITY);
-    }
-}
-
-void duty_groups_standings(const struct raft_actor *a)
-{
-    for (size_t i = 1; i < a->duties->groups.count; i++) {
-        tell_standings(a, &a->duties->groups.items[i]);
+    for (size_t i = 1; i < d->groups.count; i++) {
+        tell_members(d, d->groups.items[i].raft, RAFT_IDENTITY);
     }
 }
 
-void duty_groups_up(const struct raft_actor *a, const struct raft_peer_up *up)
+void duty_groups_standings(const struct cluster_duties *d)
 {
-    for (size_t i = 1; i < a->duties->groups.count; i++) {
-        tell_up(a->duties->groups.items[i].raft, up->peer_index, &up->hello);
+    for (size_t i = 1; i < d->groups.count; i++) {
+        tell_standings(d, &d->groups.items[i]);
     }
 }
 
-void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *down)
+void duty_groups_up(const struct cluster_duties *d, const struct raft_peer_up *up)
 {
-    for (size_t i = 1; i < a->duties->groups.count; i++) {
+    for (size_t i = 1; i < d->groups.count; i++) {
+        tell_up(d->groups.items[i].raft, up->peer_index, &up->hello);
+    }
+}
+
+void duty_groups_down(const struct cluster_duties *d, const struct raft_peer_down *down)
+{
+    for (size_t i = 1; i < d->groups.count; i++) {
         struct raft_peer_down *m = MSG_NEW(struct raft_peer_down, RAFT_PEER_DOWN, NULL);
         m->peer_index = down->peer_index;
         m->member_id = down->member_id;
-        ACTOR_SEND(a->duties->groups.items[i].raft, m);
+        ACTOR_SEND(d->groups.items[i].raft, m);
     }
 }

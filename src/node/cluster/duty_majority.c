@@ -18,34 +18,36 @@
 #define MISSING_TEXT_MAX        (MEMBERS_MAX * (MEMBER_NAME_MAX + 2) + 1)
 
 /* Whether the member is connected. It compares names, because a node that lost its files has another id. */
-static bool is_there(const struct raft_actor *a, const struct member *m)
+static bool is_there(const struct cluster_duties *d, const struct member *m)
 {
-    size_t at = peer_slots_find(&a->duties->peers.slots, m->name);
-    return strcmp(m->name, a->own.name) == 0 || (at < a->peers.count && a->peers.heard[at].heard);
+    size_t at = peer_slots_find(&d->peers.slots, m->name);
+    return strcmp(m->name, d->replica.own->name) == 0 ||
+           (at < d->replica.peers->count && d->replica.peers->heard[at].heard);
 }
 
 static bool is_there_by_id(void *context, uint64_t id)
 {
-    const struct raft_actor *a = context;
-    const struct configuration *c = raft_configuration(a->core);
+    const struct cluster_duties *d = context;
+    const struct configuration *c = raft_configuration(d->replica.core);
     int at = configuration_find(c, id);
-    return at >= 0 && is_there(a, &c->members[at]);
+    return at >= 0 && is_there(d, &c->members[at]);
 }
 
 /* Whether the member is connected under the id that the cluster knows, so that it still has its files. */
 static bool is_itself(void *context, uint64_t id)
 {
-    return raft_actor_hello(context, id) != NULL;
+    const struct cluster_duties *d = context;
+    return raft_actor_hello(d->replica.actor, id) != NULL;
 }
 
 /* Whether the vitals of the members show another reason why this node has no leader: it is cut off from one that others
  * follow, or the votes wait for slow disks. */
-static bool has_other_reason(const struct raft_actor *a, const struct configuration *c)
+static bool has_other_reason(const struct cluster_duties *d, const struct configuration *c)
 {
-    uint64_t slow_us = UINT64_C(1000) * a->config.raft.election_timeout_ms / 2;
+    uint64_t slow_us = UINT64_C(1000) * d->replica.config->raft.election_timeout_ms / 2;
     bool has_one = false;
     for (size_t i = 0; i < c->count; i++) {
-        const struct vitals *v = duty_sickness_vitals(a, c->members[i].id);
+        const struct vitals *v = duty_sickness_vitals(d, c->members[i].id);
         has_one = has_one || (v != NULL && (v->leader != 0 || v->disk_wait_us >= slow_us));
     }
     return has_one;
@@ -53,42 +55,42 @@ static bool has_other_reason(const struct raft_actor *a, const struct configurat
 
 /* Whether a majority is connected but cannot elect a leader. A node that is no member hears of no leader, even if the
  * others have one. So it counts as stuck only if too many others are no members either. */
-static bool is_stuck(struct raft_actor *a, const struct configuration *c)
+static bool is_stuck(struct cluster_duties *d, const struct configuration *c)
 {
-    bool member = configuration_find(c, a->own.member_id) >= 0;
+    bool member = configuration_find(c, d->replica.own->member_id) >= 0;
     /* raft_repair.c logs what to do about a damaged table. */
-    bool has_own_advice = condition_lacks_table(a->checks.own.condition);
-    return !has_own_advice && !has_other_reason(a, c) && configuration_has_quorum(c, is_there_by_id, a) &&
-           (member || !configuration_has_quorum(c, is_itself, a));
+    bool has_own_advice = condition_lacks_table(d->replica.report->condition);
+    return !has_own_advice && !has_other_reason(d, c) && configuration_has_quorum(c, is_there_by_id, d) &&
+           (member || !configuration_has_quorum(c, is_itself, d));
 }
 
 /* The names of the voters that are not connected. */
-static void list_missing(const struct raft_actor *a, const struct configuration *c, char out[MISSING_TEXT_MAX])
+static void list_missing(const struct cluster_duties *d, const struct configuration *c, char out[MISSING_TEXT_MAX])
 {
     size_t used = 0;
     out[0] = '\0';
     for (size_t i = 0; i < c->count; i++) {
         const struct member *m = &c->members[i];
-        if ((m->voter_incoming || m->voter_outgoing) && !is_there(a, m)) {
+        if ((m->voter_incoming || m->voter_outgoing) && !is_there(d, m)) {
             int written = snprintf(out + used, MISSING_TEXT_MAX - used, "%s%s", used > 0 ? ", " : "", m->name);
             used += written > 0 ? (size_t)written : 0;
         }
     }
 }
 
-static void log_lost(struct raft_actor *a, const struct configuration *c)
+static void log_lost(struct cluster_duties *d, const struct configuration *c)
 {
     char missing[MISSING_TEXT_MAX];
-    list_missing(a, c, missing);
-    a->duties->majority.lost_logged = true;
+    list_missing(d, c, missing);
+    d->majority.lost_logged = true;
     log_event(LOG_WARNING, "majority lost",
               "missing=\"%s\" voters=%zu consequence=\"no writes and no linearizable reads until there is a leader\"",
               missing, configuration_voter_count(c));
 }
 
-static void log_stuck(struct raft_actor *a)
+static void log_stuck(struct cluster_duties *d)
 {
-    a->duties->majority.stuck_logged = true;
+    d->majority.stuck_logged = true;
     log_event(
         LOG_ERROR, "no leader can be elected",
         "reason=\"a majority is connected, but too many voters lost files and may not vote\" next=\"start the nodes "
@@ -96,13 +98,13 @@ static void log_stuck(struct raft_actor *a)
         "CONFIG' on each, then 'holdfastctl recover --force -f CONFIG' on the one with the most recent log\"");
 }
 
-void duty_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+void duty_majority_flush(struct cluster_duties *d, const struct raft_status *status, uint64_t now_us)
 {
-    struct duty_majority *m = &a->duties->majority;
-    const struct configuration *c = raft_configuration(a->core);
-    uint64_t timeout_us = (uint64_t)a->config.raft.election_timeout_ms * 1000;
+    struct duty_majority *m = &d->majority;
+    const struct configuration *c = raft_configuration(d->replica.core);
+    uint64_t timeout_us = (uint64_t)d->replica.config->raft.election_timeout_ms * 1000;
     m->look_at_us = UINT64_MAX;
-    if (status->leader != 0 || status->removed || c->count == 0 || a->own.dormant) {
+    if (status->leader != 0 || status->removed || c->count == 0 || d->replica.own->dormant) {
         if ((m->lost_logged || m->stuck_logged) && status->leader != 0) {
             log_event(LOG_NOTICE, "majority is back", "after_ms=%" PRIu64, (now_us - m->since_us) / 1000);
         }
@@ -113,18 +115,18 @@ void duty_majority_flush(struct raft_actor *a, const struct raft_status *status,
         m->since_us = now_us;
     }
     uint64_t lost_at_us = m->since_us + LOST_ELECTION_TIMEOUTS * timeout_us;
-    bool stuck = is_stuck(a, c);
+    bool stuck = is_stuck(d, c);
     if (!stuck) { /* This is also the case if the others close each connection because they refuse this node. */
         m->stuck_since_us = 0;
     } else if (m->stuck_since_us == 0) {
         m->stuck_since_us = now_us;
     }
     uint64_t stuck_at_us = stuck ? m->stuck_since_us + STUCK_ELECTION_TIMEOUTS * timeout_us : UINT64_MAX;
-    if (!m->lost_logged && now_us >= lost_at_us && !configuration_has_quorum(c, is_there_by_id, a)) {
-        log_lost(a, c);
+    if (!m->lost_logged && now_us >= lost_at_us && !configuration_has_quorum(c, is_there_by_id, d)) {
+        log_lost(d, c);
     }
     if (!m->stuck_logged && now_us >= stuck_at_us) {
-        log_stuck(a);
+        log_stuck(d);
     }
     if (now_us < lost_at_us) {
         m->look_at_us = lost_at_us;

@@ -16,76 +16,76 @@
 
 #define PROPOSE_AGAIN_US UINT64_C(1000000) /* the proposal may have been refused or lost */
 
-void duty_map_propose(struct raft_actor *a, struct partition_map *next)
+void duty_map_propose(struct cluster_duties *d, struct partition_map *next)
 {
     struct buffer encoded = {0};
     partition_map_encode(next, &encoded);
     const struct command command = {
         .op = COMMAND_MAP, .version = (int64_t)next->version - 1, .map = view_of(encoded.data, encoded.size)};
-    raft_proposals_hold(a, leader_proposal(GROUP_DEFAULT, &command));
+    raft_proposals_hold(d->replica.actor, leader_proposal(GROUP_DEFAULT, &command));
     buffer_free(&encoded);
     partition_map_free(next);
 }
 
-static void propose(struct raft_actor *a)
+static void propose(struct cluster_duties *d)
 {
     struct partition_map map;
-    partition_map_copy(a->config.partitions, &map);
+    partition_map_copy(d->replica.config->partitions, &map);
     map.version = 1;
     for (size_t i = 0; i < map.count; i++) {
         if (map.items[i].group != GROUP_DEFAULT) {
-            placement_found(&map.items[i], raft_configuration(a->core), &map);
+            placement_found(&map.items[i], raft_configuration(d->replica.core), &map);
         }
     }
-    duty_map_propose(a, &map);
+    duty_map_propose(d, &map);
 }
 
-static void ignore_list(struct raft_actor *a)
+static void ignore_list(struct cluster_duties *d)
 {
-    a->duties->map_waits = false;
-    a->duties->list_ignored = true;
+    d->map_waits = false;
+    d->list_ignored = true;
     log_event(LOG_WARNING, "the cluster began without the partitions of the configuration file",
-              "node=%s next=\"holdfastctl partition apply -f FILE creates those that are missing\"", a->own.name);
+              "node=%s next=\"holdfastctl partition apply -f FILE creates those that are missing\"",
+              d->replica.own->name);
 }
 
 /* Whether this follower has waited long enough for a map. Its leader may have no partitions in its configuration
  * file. */
-static bool waits_in_vain(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+static bool waits_in_vain(struct cluster_duties *d, const struct raft_status *status, uint64_t now_us)
 {
-    const struct peer_hello *leader = raft_peers_hello(&a->peers, status->leader);
-    bool differs = leader != NULL && leader->list_digest != a->own.list_digest;
-    if (!differs || status->last_applied == 0 || a->duties->map_missed_us == 0) {
-        a->duties->map_missed_us = now_us;
+    const struct peer_hello *leader = raft_peers_hello(d->replica.peers, status->leader);
+    bool differs = leader != NULL && leader->list_digest != d->replica.own->list_digest;
+    if (!differs || status->last_applied == 0 || d->map_missed_us == 0) {
+        d->map_missed_us = now_us;
     }
-    return now_us - a->duties->map_missed_us >= PROPOSE_AGAIN_US && status->last_applied >= status->commit_index;
+    return now_us - d->map_missed_us >= PROPOSE_AGAIN_US && status->last_applied >= status->commit_index;
 }
 
-void duty_map_flush(struct raft_actor *a, uint64_t now_us)
+void duty_map_flush(struct cluster_duties *d, uint64_t now_us)
 {
-    if (!a->duties->map_waits ||
-        (a->duties->map_proposed_us != 0 && now_us - a->duties->map_proposed_us < PROPOSE_AGAIN_US)) {
+    if (!d->map_waits || (d->map_proposed_us != 0 && now_us - d->map_proposed_us < PROPOSE_AGAIN_US)) {
         return;
     }
     struct raft_status status;
-    raft_status(a->core, &status);
-    if (waits_in_vain(a, &status, now_us)) {
-        ignore_list(a);
+    raft_status(d->replica.core, &status);
+    if (waits_in_vain(d, &status, now_us)) {
+        ignore_list(d);
         return;
     }
-    if (status.role != RAFT_LEADER || !raft_pilot_settled(a, &status)) {
+    if (status.role != RAFT_LEADER || !raft_pilot_settled(d->replica.actor, &status)) {
         return;
     }
-    propose(a);
-    a->duties->map_proposed_us = now_us;
+    propose(d);
+    d->map_proposed_us = now_us;
 }
 
-void duty_map_take(struct raft_actor *a, struct partition_map *map)
+void duty_map_take(struct cluster_duties *d, struct partition_map *map)
 {
-    partition_map_move(map, &a->duties->map);
-    if (a->duties->map.version > 0) {
-        a->duties->map_waits = false;
-        a->revisions.wanted = a->to.groups != NULL;
-    } else if (a->duties->map_waits) {
-        ignore_list(a);
+    partition_map_move(map, &d->map);
+    if (d->map.version > 0) {
+        d->map_waits = false;
+        raft_revisions_want(d->replica.actor);
+    } else if (d->map_waits) {
+        ignore_list(d);
     }
 }

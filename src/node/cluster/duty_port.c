@@ -15,36 +15,33 @@
  */
 #include "duties_state.h"
 
-static bool is_member(const struct raft_actor *a)
+static bool is_member(const struct cluster_duties *d)
 {
-    return configuration_find(raft_configuration(a->core), a->own.member_id) >= 0 ||
-           configuration_find(raft_settled_configuration(a->core), a->own.member_id) >= 0;
+    return configuration_find(raft_configuration(d->replica.core), d->replica.own->member_id) >= 0 ||
+           configuration_find(raft_settled_configuration(d->replica.core), d->replica.own->member_id) >= 0;
 }
 
 /* Whether another member treats this node as a member. The only voter could commit writes before its dials have shown
  * a rival, or that it is a clone. So it needs to hear all the nodes that it lists, and a call from a member. */
-static bool hears_cluster(const struct raft_actor *a, const struct raft_status *status)
+static bool hears_cluster(const struct cluster_duties *d, const struct raft_status *status)
 {
-    const struct configuration *c = raft_configuration(a->core);
-    if (configuration_pair_is_quorum(c, a->own.member_id, a->own.member_id)) {
-        return duty_rivals_are_excluded(a) && (c->count == 1 || a->duties->rivals.was_called);
+    const struct configuration *c = raft_configuration(d->replica.core);
+    if (configuration_pair_is_quorum(c, d->replica.own->member_id, d->replica.own->member_id)) {
+        return duty_rivals_are_excluded(d) && (c->count == 1 || d->rivals.was_called);
     }
-    return status->leader != 0 || raft_peers_any(&a->peers);
+    return status->leader != 0 || raft_peers_any(d->replica.peers);
 }
 
-bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+bool duty_port_flush(struct cluster_duties *d, const struct raft_status *status, uint64_t now_us)
 {
-    enum client_port before = a->duties->port;
-    a->duties->port_confirmed =
-        a->duties->port_confirmed || now_us >= a->duties->port_confirm_by_us || hears_cluster(a, status);
-    a->duties->joins =
-        !is_member(a) || (a->duties->joins && a->duties->rights.applied_index < status->configuration_index);
-    bool waits = a->duties->joins || a->duties->map_waits || condition_lacks_table(a->checks.own.condition);
+    enum client_port before = d->port;
+    d->port_confirmed = d->port_confirmed || now_us >= d->port_confirm_by_us || hears_cluster(d, status);
+    d->joins = !is_member(d) || (d->joins && d->rights.applied_index < status->configuration_index);
+    bool waits = d->joins || d->map_waits || condition_lacks_table(d->replica.report->condition);
     if (status->removed) {
-        a->duties->port = PORT_CLOSED;
+        d->port = PORT_CLOSED;
     } else {
-        a->duties->port =
-            !waits && duty_rivals_allow_clients(a, now_us) && a->duties->port_confirmed ? PORT_SERVES : PORT_PROBES;
+        d->port = !waits && duty_rivals_allow_clients(d, now_us) && d->port_confirmed ? PORT_SERVES : PORT_PROBES;
     }
-    return a->duties->port != before;
+    return d->port != before;
 }

@@ -30,32 +30,32 @@ static uint64_t absent_since_us(const struct duty_removal *r, uint64_t id, uint6
     return now_us;
 }
 
-void duty_removal_observe(struct raft_actor *a, uint64_t now_us)
+void duty_removal_observe(struct cluster_duties *d, uint64_t now_us)
 {
-    const struct configuration *c = raft_configuration(a->core);
+    const struct configuration *c = raft_configuration(d->replica.core);
     struct duty_removal next = {0};
     for (const struct member *m = c->members; m < c->members + c->count; m++) {
-        if (raft_actor_hello(a, m->id) == NULL) {
+        if (raft_actor_hello(d->replica.actor, m->id) == NULL) {
             next.absent[next.count].id = m->id;
-            next.absent[next.count++].since_us = absent_since_us(&a->duties->removal, m->id, now_us);
+            next.absent[next.count++].since_us = absent_since_us(&d->removal, m->id, now_us);
         }
     }
-    a->duties->removal = next;
+    d->removal = next;
 }
 
 /* Returns for how long the member has been silent. That is 0 until this leader has had the time to hear it. */
-static uint64_t silence_of(const struct raft_actor *a, const struct pilot_view *view, uint64_t id, uint64_t now_us)
+static uint64_t silence_of(const struct cluster_duties *d, const struct pilot_view *view, uint64_t id, uint64_t now_us)
 {
     uint64_t silent_us = pilot_seen(view, id)->silent_us;
-    uint64_t absent_us = now_us - absent_since_us(&a->duties->removal, id, now_us);
+    uint64_t absent_us = now_us - absent_since_us(&d->removal, id, now_us);
     return silent_us < view->settle_us ? 0 : MAX(silent_us, absent_us);
 }
 
 /* Whether rule 1 forbids removing the member. If a group has not reported yet, any member may be one of its voters. */
-static bool is_needed(const struct raft_actor *a, const struct member *m)
+static bool is_needed(const struct cluster_duties *d, const struct member *m)
 {
-    const struct groups_view groups = duty_reports_view(a);
-    bool needed = m->voter_incoming || m->voter_outgoing || a->duties->map_waits;
+    const struct groups_view groups = duty_reports_view(d);
+    bool needed = m->voter_incoming || m->voter_outgoing || d->map_waits;
     for (size_t i = 0, count = partition_map_group_count(groups.map); i < count && !needed; i++) {
         const struct partition *p = partition_map_group_at(groups.map, i);
         const struct group_report *report = group_reports_find(groups.reports, groups.report_count, p->group);
@@ -71,18 +71,19 @@ static bool is_needed(const struct raft_actor *a, const struct member *m)
  *
  * address  only a member with this peer address; NULL: any
  */
-static bool remove_one(struct raft_actor *a, uint64_t least_us, const char *address, const char *why, uint64_t now_us)
+static bool remove_one(struct cluster_duties *d, uint64_t least_us, const char *address, const char *why,
+                       uint64_t now_us)
 {
     struct pilot_view *view = mem_alloc(sizeof(*view));
-    raft_pilot_view(a, now_us, view);
+    raft_pilot_view(d->replica.actor, now_us, view);
     const struct configuration *c = view->configuration;
     size_t found = SIZE_MAX;
     for (size_t i = 0; view->settled && !c->policy.paused && i < c->count; i++) {
         const struct member *m = &c->members[i];
-        uint64_t silence_us = silence_of(a, view, m->id, now_us);
+        uint64_t silence_us = silence_of(d, view, m->id, now_us);
         bool may_return_soon = silence_us == 0 || (m->joined_as != 0 && silence_us < TAKES_ID_US);
         if (!may_return_soon && silence_us >= least_us && (address == NULL || strcmp(m->peer, address) == 0) &&
-            !is_needed(a, m)) {
+            !is_needed(d, m)) {
             found = i;
             least_us = silence_us;
         }
@@ -94,10 +95,10 @@ static bool remove_one(struct raft_actor *a, uint64_t least_us, const char *addr
         (void)snprintf(reason, sizeof(reason), "remove %s (unreachable for %" PRIu64 " s)%s", c->members[found].name,
                        least_us / 1000000, why);
         configuration_drop(target, found);
-        removed = duty_reports_allow(a, view, target) == OK && duty_members_propose(a, target, true, now_us) == OK;
+        removed = duty_reports_allow(d, view, target) == OK && duty_members_propose(d, target, true, now_us) == OK;
         if (removed) {
             log_event(LOG_NOTICE, "autopilot removes a member", "reason=\"%s\"", reason);
-            duty_pilot_changed(a, reason, now_us);
+            duty_pilot_changed(d, reason, now_us);
         }
         mem_free(target);
     }
@@ -105,21 +106,21 @@ static bool remove_one(struct raft_actor *a, uint64_t least_us, const char *addr
     return removed;
 }
 
-void duty_removal_look(struct raft_actor *a, uint64_t now_us)
+void duty_removal_look(struct cluster_duties *d, uint64_t now_us)
 {
-    uint32_t after_s = raft_configuration(a->core)->policy.remove_after_s;
+    uint32_t after_s = raft_configuration(d->replica.core)->policy.remove_after_s;
     if (after_s != POLICY_REMOVE_IF_FULL) {
-        (void)remove_one(a, (uint64_t)after_s * 1000000, NULL, "", now_us);
+        (void)remove_one(d, (uint64_t)after_s * 1000000, NULL, "", now_us);
     }
 }
 
-bool duty_removal_free_place(struct raft_actor *a, uint64_t now_us)
+bool duty_removal_free_place(struct cluster_duties *d, uint64_t now_us)
 {
-    return remove_one(a, 0, NULL, ", because a new node needs its place", now_us);
+    return remove_one(d, 0, NULL, ", because a new node needs its place", now_us);
 }
 
-bool duty_removal_free_address(struct raft_actor *a, const char *address, uint64_t now_us)
+bool duty_removal_free_address(struct cluster_duties *d, const char *address, uint64_t now_us)
 {
-    return raft_configuration(a->core)->policy.remove_after_s != POLICY_REMOVE_IF_FULL &&
-           remove_one(a, 0, address, ", because a new node has its address", now_us);
+    return raft_configuration(d->replica.core)->policy.remove_after_s != POLICY_REMOVE_IF_FULL &&
+           remove_one(d, 0, address, ", because a new node has its address", now_us);
 }

@@ -9,9 +9,9 @@
 /* Time between a drain and the removal of a member with replicas, in units of raft_members_look_us. */
 #define DRAIN_LOOKS 2
 
-bool duty_reports_are_complete(const struct raft_actor *a)
+bool duty_reports_are_complete(const struct cluster_duties *d)
 {
-    const struct groups_view groups = duty_reports_view(a);
+    const struct groups_view groups = duty_reports_view(d);
     for (size_t i = 0; i < partition_map_group_count(groups.map); i++) {
         uint32_t group = partition_map_group_at(groups.map, i)->group;
         if (group != GROUP_DEFAULT && group_reports_find(groups.reports, groups.report_count, group) == NULL &&
@@ -22,114 +22,113 @@ bool duty_reports_are_complete(const struct raft_actor *a)
     return true;
 }
 
-void duty_reports_take(struct raft_actor *a, struct group_reports *reports)
+void duty_reports_take(struct cluster_duties *d, struct group_reports *reports)
 {
-    if (a->duties->reports != NULL
-            ? memcmp(&a->duties->reports->outages, &reports->outages, sizeof(reports->outages)) != 0
-            : reports->outages.count > 0) {
-        a->effects.state_changed = true;
+    if (d->reports != NULL ? memcmp(&d->reports->outages, &reports->outages, sizeof(reports->outages)) != 0
+                           : reports->outages.count > 0) {
+        raft_status_touch(d->replica.actor);
     }
     for (size_t i = 0; i < reports->rooms.count; i++) {
-        if (rooms_note(&a->duties->rooms, reports->rooms.items[i].id, reports->rooms.items[i].bytes)) {
-            a->effects.state_changed = true;
+        if (rooms_note(&d->rooms, reports->rooms.items[i].id, reports->rooms.items[i].bytes)) {
+            raft_status_touch(d->replica.actor);
         }
     }
-    bool new_groups = a->duties->reports == NULL || a->duties->reports->count != reports->count;
-    bool were_known = duty_reports_are_complete(a);
-    MSG_FREE(a->duties->reports);
-    a->duties->reports = reports;
-    duty_reports_find_blocked(a);
-    if (!were_known && duty_reports_are_complete(a)) {
-        duty_status_tell_supervisor(a);
+    bool new_groups = d->reports == NULL || d->reports->count != reports->count;
+    bool were_known = duty_reports_are_complete(d);
+    MSG_FREE(d->reports);
+    d->reports = reports;
+    duty_reports_find_blocked(d);
+    if (!were_known && duty_reports_are_complete(d)) {
+        duty_status_tell_supervisor(d);
     }
     /* Report this node's room at once, because a split may begin to copy before the disk is measured again. */
-    if (new_groups && a->duties->space.free_bytes != 0) {
-        duty_reports_take_space(a);
+    if (new_groups && d->space.free_bytes != 0) {
+        duty_reports_take_space(d);
     }
 }
 
-struct groups_view duty_reports_view(const struct raft_actor *a)
+struct groups_view duty_reports_view(const struct cluster_duties *d)
 {
-    struct groups_view view = {.map = &a->duties->map, .rooms = &a->duties->rooms};
-    if (a->duties->reports != NULL) {
-        view.reports = a->duties->reports->reports;
-        view.report_count = a->duties->reports->count;
-        view.outages = &a->duties->reports->outages;
+    struct groups_view view = {.map = &d->map, .rooms = &d->rooms};
+    if (d->reports != NULL) {
+        view.reports = d->reports->reports;
+        view.report_count = d->reports->count;
+        view.outages = &d->reports->outages;
     }
     return view;
 }
 
-static void find_connected(const struct raft_actor *a, const struct configuration *c, bool connected[MEMBERS_MAX])
+static void find_connected(const struct cluster_duties *d, const struct configuration *c, bool connected[MEMBERS_MAX])
 {
     for (size_t i = 0; i < c->count; i++) {
-        connected[i] = raft_actor_hello(a, c->members[i].id) != NULL;
+        connected[i] = raft_actor_hello(d->replica.actor, c->members[i].id) != NULL;
     }
 }
 
-void duty_reports_find_blocked(struct raft_actor *a)
+void duty_reports_find_blocked(struct cluster_duties *d)
 {
-    const struct configuration *c = raft_configuration(a->core);
-    const struct group_reports *reports = a->duties->reports;
+    const struct configuration *c = raft_configuration(d->replica.core);
+    const struct group_reports *reports = d->reports;
     if (reports == NULL) {
         return;
     }
     bool connected[MEMBERS_MAX];
-    find_connected(a, c, connected);
+    find_connected(d, c, connected);
     struct outages next = reports->outages;
     outages_add_unreached(&next, reports->reports, reports->count, c, connected);
-    if (memcmp(&next, &a->duties->blocked, sizeof(next)) != 0) {
-        a->duties->blocked = next;
-        a->effects.state_changed = true;
+    if (memcmp(&next, &d->blocked, sizeof(next)) != 0) {
+        d->blocked = next;
+        raft_status_touch(d->replica.actor);
     }
 }
 
 /* Returns a member that the leader hears, but this node does not; NULL: there is none. After this node has moved, a
  * member may reject it until its DNS cache expires. Meanwhile the two could not form a quorum without the leader. */
-static const struct member *find_unheard(const struct raft_actor *a, const struct configuration *c)
+static const struct member *find_unheard(const struct cluster_duties *d, const struct configuration *c)
 {
-    const struct vitals *leader = duty_sickness_vitals(a, a->seen.leader);
+    const struct vitals *leader = duty_sickness_vitals(d, d->replica.seen->leader);
     if (leader == NULL) {
         /* The first ping is still under way. */
-        int at = configuration_find(c, a->seen.leader);
+        int at = configuration_find(c, d->replica.seen->leader);
         return at >= 0 ? &c->members[at] : NULL;
     }
     for (size_t i = 0; i < leader->link_count; i++) {
         const struct link_figures *link = &leader->links[i];
         int at = configuration_find(c, link->id);
-        if (at >= 0 && !link->silent && duty_sickness_vitals(a, link->id) == NULL) {
+        if (at >= 0 && !link->silent && duty_sickness_vitals(d, link->id) == NULL) {
             return &c->members[at];
         }
     }
     return NULL;
 }
 
-void duty_reports_outlook(const struct raft_actor *a, struct outlook *out)
+void duty_reports_outlook(const struct cluster_duties *d, struct outlook *out)
 {
-    const struct configuration *c = raft_configuration(a->core);
-    const struct groups_view groups = duty_reports_view(a);
+    const struct configuration *c = raft_configuration(d->replica.core);
+    const struct groups_view groups = duty_reports_view(d);
     bool connected[MEMBERS_MAX];
-    find_connected(a, c, connected);
+    find_connected(d, c, connected);
     /* The kernel keeps the connections of a hung process open. */
     for (size_t i = 0; i < c->count; i++) {
-        connected[i] = connected[i] && !duty_sickness_is_silent(a, c->members[i].id);
+        connected[i] = connected[i] && !duty_sickness_is_silent(d, c->members[i].id);
     }
-    outlook_make(c, raft_settled_configuration(a->core), connected, a->own.member_id, &groups, out);
-    const struct member *unheard = find_unheard(a, c);
+    outlook_make(c, raft_settled_configuration(d->replica.core), connected, d->replica.own->member_id, &groups, out);
+    const struct member *unheard = find_unheard(d, c);
     if (unheard != NULL && out->joining[0] == '\0') {
         (void)snprintf(out->joining, sizeof(out->joining), "%s is up, but does not talk to this node yet",
                        unheard->name);
     }
 }
 
-void duty_reports_take_space(struct raft_actor *a)
+void duty_reports_take_space(struct cluster_duties *d)
 {
-    if (rooms_note(&a->duties->rooms, a->own.member_id, a->duties->space.room_bytes)) {
-        a->effects.state_changed = true;
+    if (rooms_note(&d->rooms, d->replica.own->member_id, d->space.room_bytes)) {
+        raft_status_touch(d->replica.actor);
     }
-    if (a->duties->reports != NULL) { /* the batcher runs */
+    if (d->reports != NULL) { /* the batcher runs */
         struct raft_space *m = MSG_NEW(struct raft_space, RAFT_SPACE, NULL);
-        m->usage = a->duties->space;
-        ACTOR_SEND(a->to.batcher, m);
+        m->usage = d->space;
+        ACTOR_SEND(d->replica.to->batcher, m);
     }
 }
 
@@ -160,10 +159,10 @@ static bool loses_replica(const struct group_report *report, const struct config
 }
 
 /* Whether the change removes a member on which the group may soon depend. */
-static bool loses_next_voter(const struct raft_actor *a, const struct group_report *report,
+static bool loses_next_voter(const struct cluster_duties *d, const struct group_report *report,
                              const struct pilot_view *view, const struct configuration *after)
 {
-    const struct partition *p = partition_map_running(&a->duties->map, report->group);
+    const struct partition *p = partition_map_running(&d->map, report->group);
     for (size_t i = 0; p != NULL && i < view->configuration->count; i++) {
         uint64_t id = view->configuration->members[i].id;
         if (configuration_find(after, id) < 0 && placement_may_need(view, p, report, id)) {
@@ -176,11 +175,11 @@ static bool loses_next_voter(const struct raft_actor *a, const struct group_repo
 /* Whether the change removes a live, drained member that may still have relayed writes in flight. The removal closes
  * its connections, so those writes would fail. Relay clients leave after the drain, or when the member loses its vote
  * if it was their only server. In that case the group is about to drop the replica, and the removal waits for that. */
-static bool interrupts_relay(const struct raft_actor *a, const struct group_report *report,
+static bool interrupts_relay(const struct cluster_duties *d, const struct group_report *report,
                              const struct pilot_view *view, const struct configuration *after)
 {
-    const struct partition *p = partition_map_running(&a->duties->map, report->group);
-    bool is_recent = view->since_change_us < DRAIN_LOOKS * raft_members_look_us(a);
+    const struct partition *p = partition_map_running(&d->map, report->group);
+    bool is_recent = view->since_change_us < DRAIN_LOOKS * raft_members_look_us(d->replica.actor);
     for (size_t i = 0; p != NULL && i < view->configuration->count; i++) {
         const struct member *m = &view->configuration->members[i];
         int flags = group_report_flags(report, m->id);
@@ -194,12 +193,12 @@ static bool interrupts_relay(const struct raft_actor *a, const struct group_repo
     return false;
 }
 
-enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view *view,
+enum err duty_reports_allow(const struct cluster_duties *d, const struct pilot_view *view,
                             const struct configuration *cluster)
 {
-    for (size_t i = 0; a->duties->reports != NULL && i < a->duties->reports->count; i++) {
-        const struct group_report *report = &a->duties->reports->reports[i];
-        const struct outage *outage = outages_find(&a->duties->reports->outages, report->group);
+    for (size_t i = 0; d->reports != NULL && i < d->reports->count; i++) {
+        const struct group_report *report = &d->reports->reports[i];
+        const struct outage *outage = outages_find(&d->reports->outages, report->group);
         if (report->group == GROUP_DEFAULT) {
             continue;
         }
@@ -209,10 +208,10 @@ enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view 
             }
             continue;
         }
-        if (loses_two(report, view->configuration, cluster) || interrupts_relay(a, report, view, cluster)) {
+        if (loses_two(report, view->configuration, cluster) || interrupts_relay(d, report, view, cluster)) {
             return ERR_CHANGE_PENDING;
         }
-        if (group_report_survives(report, cluster) && !loses_next_voter(a, report, view, cluster)) {
+        if (group_report_survives(report, cluster) && !loses_next_voter(d, report, view, cluster)) {
             continue;
         }
         if (!group_report_survives(report, view->configuration)) {

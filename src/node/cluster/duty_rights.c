@@ -35,27 +35,26 @@ static void note_entries(struct duty_rights *r, const struct entries *entries)
     }
 }
 
-void duty_rights_init(struct raft_actor *a, uint64_t now_us)
+void duty_rights_init(struct duty_rights *r, const struct config *config, const struct raft_boot *boot, uint64_t now_us)
 {
-    const struct entries *tail = a->boot->core.tail;
-    uint64_t read_index =
-        tail != NULL && tail->count > 0 ? tail->items[tail->count - 1].index : a->boot->core.applied_index;
-    a->duties->rights = (struct duty_rights){.index = a->boot->core.applied_index,
-                                             .applied_index = a->boot->core.applied_index,
-                                             .leader_due_us = now_us + LEADER_DUE_TIMEOUTS * UINT64_C(1000) *
-                                                                           a->config.raft.election_timeout_ms};
-    note_entries(&a->duties->rights, tail);
-    if (read_index < a->boot->core.last_log_index) { /* an entry that was not read may change rights */
-        a->duties->rights.index = a->boot->core.last_log_index;
+    const struct entries *tail = boot->tail;
+    uint64_t read_index = tail != NULL && tail->count > 0 ? tail->items[tail->count - 1].index : boot->applied_index;
+    *r = (struct duty_rights){.index = boot->applied_index,
+                              .applied_index = boot->applied_index,
+                              .leader_due_us =
+                                  now_us + LEADER_DUE_TIMEOUTS * UINT64_C(1000) * config->raft.election_timeout_ms};
+    note_entries(r, tail);
+    if (read_index < boot->last_log_index) { /* an entry that was not read may change rights */
+        r->index = boot->last_log_index;
     }
 }
 
-bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+bool duty_rights_flush(struct cluster_duties *d, const struct raft_status *status, uint64_t now_us)
 {
-    struct duty_rights *r = &a->duties->rights;
-    const struct raft_persist *persist = &a->effects.persist;
+    struct duty_rights *r = &d->rights;
+    const struct raft_persist *persist = &d->replica.effects->persist;
     bool before = r->in_doubt;
-    if (a->effects.has_persist) {
+    if (d->replica.effects->has_persist) {
         if (persist->truncate_from != 0 && persist->truncate_from <= r->index) {
             r->index = persist->truncate_from - 1;
         }
@@ -66,12 +65,12 @@ bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, u
         r->leader_due_us = UINT64_MAX;
     }
     r->in_doubt = r->applied_index < r->index || status->voting_suspended ||
-                  condition_lacks_table(a->checks.own.condition) ||
-                  (r->leader_due_us != UINT64_MAX && raft_peers_any(&a->peers));
+                  condition_lacks_table(d->replica.report->condition) ||
+                  (r->leader_due_us != UINT64_MAX && raft_peers_any(d->replica.peers));
     return r->in_doubt != before;
 }
 
-uint64_t duty_rights_told(const struct raft_actor *a)
+uint64_t duty_rights_told(const struct cluster_duties *d)
 {
-    return a->duties->rights.index > 0 ? a->duties->rights.index : 1;
+    return d->rights.index > 0 ? d->rights.index : 1;
 }

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void pass_on(struct raft_actor *a, const struct raft_message *m, const struct raft_status *status)
+static void pass_on(struct cluster_duties *d, const struct raft_message *m, const struct raft_status *status)
 {
     if (status->leader == 0) {
         return; /* the group's leader will ask again */
@@ -23,30 +23,30 @@ static void pass_on(struct raft_actor *a, const struct raft_message *m, const st
     question.term = status->current_term;
     question.granted = false;
     question.voting_suspended = status->voting_suspended;
-    raft_actor_send(a, &question);
+    raft_actor_send(d->replica.actor, &question);
 }
 
-void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question, bool confirmed)
+void duty_sequencer_ask(struct cluster_duties *d, const struct sequence_question *question, bool confirmed)
 {
-    sequencer_ask(&a->duties->sequencer, question, confirmed);
+    sequencer_ask(&d->sequencer, question, confirmed);
 }
 
 /* Whether rule 2 of sequencer.h holds for a question already. */
-static bool is_confirmed(const struct raft_actor *a, const struct raft_message *m, const struct raft_status *status)
+static bool is_confirmed(const struct cluster_duties *d, const struct raft_message *m, const struct raft_status *status)
 {
-    if (m->from == a->own.member_id) {
+    if (m->from == d->replica.own->member_id) {
         return m->granted;
     }
     return m->term == status->current_term && !m->voting_suspended && !status->voting_suspended &&
-           configuration_pair_is_quorum(raft_configuration(a->core), a->own.member_id, m->from);
+           configuration_pair_is_quorum(raft_configuration(d->replica.core), d->replica.own->member_id, m->from);
 }
 
-void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m)
+void duty_sequencer_received(struct cluster_duties *d, const struct raft_message *m)
 {
     struct raft_status status;
-    raft_status(a->core, &status);
-    if (m->from == a->own.member_id && status.role != RAFT_LEADER) {
-        pass_on(a, m, &status);
+    raft_status(d->replica.core, &status);
+    if (m->from == d->replica.own->member_id && status.role != RAFT_LEADER) {
+        pass_on(d, m, &status);
         return;
     }
     const struct sequence_question question = {
@@ -56,7 +56,7 @@ void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m)
         .member_id = m->from,
         .writes = (uint32_t)m->writes,
     };
-    sequencer_ask(&a->duties->sequencer, &question, is_confirmed(a, m, &status));
+    sequencer_ask(&d->sequencer, &question, is_confirmed(d, m, &status));
 }
 
 static int compare_group(const void *group, const void *leader)
@@ -87,9 +87,9 @@ static void forget_ended(struct sequencer *s, const struct raft_sequencer_state 
     }
 }
 
-void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *state)
+void duty_sequencer_take_state(struct cluster_duties *d, const struct raft_sequencer_state *state)
 {
-    struct sequencer *s = &a->duties->sequencer;
+    struct sequencer *s = &d->sequencer;
     sequencer_apply_bound(s, state->bound);
     forget_ended(s, state);
     for (size_t i = 0; i < state->leader_count; i++) {
@@ -98,116 +98,113 @@ void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer
 }
 
 /* Takes the message. It is dropped if this node has no replica of the group any more. */
-static void send_to_group(struct raft_actor *a, uint32_t group, struct msg *m)
+static void send_to_group(struct cluster_duties *d, uint32_t group, struct msg *m)
 {
-    size_t at = group_links_find(&a->duties->groups, group);
+    size_t at = group_links_find(&d->groups, group);
     if (at == SIZE_MAX) {
         msg_free_base(&m);
         return;
     }
-    actor_send_base(a->duties->groups.items[at].raft, &m);
+    actor_send_base(d->groups.items[at].raft, &m);
 }
 
-void duty_sequencer_confirm(struct raft_actor *a, uint32_t group, uint64_t number)
+void duty_sequencer_confirm(struct cluster_duties *d, uint32_t group, uint64_t number)
 {
-    struct cluster_duties *d = a->duties;
     QUEUE_RESERVE(d->confirmations.items, d->confirmations.first, d->confirmations.count, d->confirmations.capacity);
-    d->confirmations.items[d->confirmations.first + d->confirmations.count++] =
-        (struct confirmation){.group = group, .number = number, .batch = raft_reads_join_round(a, a->now_us)};
+    d->confirmations.items[d->confirmations.first + d->confirmations.count++] = (struct confirmation){
+        .group = group, .number = number, .batch = raft_reads_join_round(d->replica.actor, d->now_us)};
 }
 
-void duty_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer)
+void duty_sequencer_round(struct cluster_duties *d, const struct raft_read_answer *answer)
 {
-    struct cluster_duties *d = a->duties;
     sequencer_round_ends(&d->sequencer, answer->batch, answer->error == OK);
     while (answer->error == OK && d->confirmations.count > 0 &&
            d->confirmations.items[d->confirmations.first].batch <= answer->batch) {
         const struct confirmation done = d->confirmations.items[d->confirmations.first++];
         d->confirmations.count--;
         if (done.group == GROUP_DEFAULT) {
-            raft_confirm_done(a, done.number);
+            raft_confirm_done(d->replica.actor, done.number);
             continue;
         }
         struct raft_confirm *m = MSG_NEW(struct raft_confirm, RAFT_CONFIRMED, NULL);
         m->group = done.group;
         m->number = done.number;
-        send_to_group(a, done.group, &m->base);
+        send_to_group(d, done.group, &m->base);
     }
 }
 
 /* Starts or stops the sequencer when this node gains or loses the lead of group 0. */
-static void follow(struct raft_actor *a, const struct raft_status *status)
+static void follow(struct cluster_duties *d, const struct raft_status *status)
 {
-    struct sequencer *s = &a->duties->sequencer;
+    struct sequencer *s = &d->sequencer;
     uint64_t term = status->role == RAFT_LEADER ? status->current_term : 0;
     if (term != s->term && term == 0) {
         sequencer_stop(s);
-        a->duties->confirmations.count = 0; /* the groups stop waiting when they get the next node_view */
+        d->confirmations.count = 0; /* the groups stop waiting when they get the next node_view */
     } else if (term != s->term) {
         sequencer_lead(s, term);
-        a->duties->sequencer_start_index = status->last_log_index; /* the log has an entry of this term */
+        d->sequencer_start_index = status->last_log_index; /* the log has an entry of this term */
     }
-    if (s->term != 0 && !s->counts && status->term_committed &&
-        status->last_applied >= a->duties->sequencer_start_index) {
-        sequencer_start(s, a->revisions.applied_revision);
+    if (s->term != 0 && !s->counts && status->term_committed && status->last_applied >= d->sequencer_start_index) {
+        sequencer_start(s, d->replica.revisions->applied_revision);
     }
 }
 
 /* Appends the new bound, and the registrations of leaders, that the sequencer needs. */
-static void append_entries(struct raft_actor *a, uint64_t now_us)
+static void append_entries(struct cluster_duties *d, uint64_t now_us)
 {
-    struct sequencer *s = &a->duties->sequencer;
+    struct sequencer *s = &d->sequencer;
     struct sequencer_entry entry;
     while (sequencer_wants_entry(s, &entry)) {
         struct command command = {.op = COMMAND_LEADER, .group = entry.group, .term = entry.term};
         if (entry.is_bound) {
             command = (struct command){.op = COMMAND_BOUND, .revision = entry.bound};
         }
-        if (raft_proposals_append_own(a, &command, now_us) != OK) {
+        if (raft_proposals_append_own(d->replica.actor, &command, now_us) != OK) {
             return; /* the next flush tries again */
         }
         sequencer_appended(s, &entry);
     }
 }
 
-static void send_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t now_us)
+static void send_answer(struct cluster_duties *d, const struct sequence_answer *answer, uint64_t now_us)
 {
     if (answer->group == GROUP_DEFAULT) {
-        raft_revisions_answer(a, answer, duty_rights_told(a), now_us);
+        raft_revisions_answer(d->replica.actor, answer, duty_rights_told(d), now_us);
         return;
     }
     struct raft_message reply = {.type = RAFT_SEQUENCE_REPLY,
-                                 .from = a->own.member_id,
+                                 .from = d->replica.own->member_id,
                                  .to = answer->member_id,
-                                 .term = a->duties->sequencer.term,
+                                 .term = d->sequencer.term,
                                  .read_id = answer->number,
                                  .group = answer->group,
                                  .group_term = answer->term,
                                  .revision = (uint64_t)answer->revision,
-                                 .rights_index = duty_rights_told(a),
+                                 .rights_index = duty_rights_told(d),
                                  .others_revision = (uint64_t)answer->others_revision};
-    if (answer->member_id != a->own.member_id) {
-        raft_peers_send_to(&a->peers, answer->group, &reply);
+    if (answer->member_id != d->replica.own->member_id) {
+        raft_peers_send_to(d->replica.peers, answer->group, &reply);
         return;
     }
     struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
     m->group = answer->group;
     m->message = reply;
-    send_to_group(a, answer->group, &m->base);
+    send_to_group(d, answer->group, &m->base);
 }
 
-void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us)
+void duty_sequencer_flush(struct cluster_duties *d, uint64_t now_us)
 {
-    struct sequencer *s = &a->duties->sequencer;
+    struct sequencer *s = &d->sequencer;
     struct sequence_answer answer;
     struct raft_status status;
-    raft_status(a->core, &status);
-    follow(a, &status);
-    append_entries(a, now_us);
+    raft_status(d->replica.core, &status);
+    follow(d, &status);
+    append_entries(d, now_us);
     if (sequencer_needs_round(s)) {
-        sequencer_round_begins(s, raft_reads_join_round(a, now_us));
+        sequencer_round_begins(s, raft_reads_join_round(d->replica.actor, now_us));
     }
     while (sequencer_take_answer(s, &answer)) {
-        send_answer(a, &answer, now_us);
+        send_answer(d, &answer, now_us);
     }
 }

@@ -5,56 +5,56 @@
 
 #include <string.h>
 
-static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t kind)
+static void tell_state_to(const struct cluster_duties *d, struct actor *to, uint32_t kind)
 {
     if (to == NULL) {
         return;
     }
     struct client_state *state = MSG_NEW(struct client_state, kind, NULL);
-    state->cluster_id = a->own.cluster_id;
-    state->member_id = a->own.member_id;
-    state->leader_id = a->seen.leader;
-    state->term = a->seen.current_term;
-    state->voting_suspended = a->seen.voting_suspended;
-    state->disk_hangs = a->seen.disk_hangs;
-    state->low_space = a->seen.cluster_low_space;
-    state->blocked = a->duties->blocked;
-    state->stuck = a->duties->stuck;
-    state->port = a->duties->port;
-    memcpy(state->yields, a->duties->rivals.why, sizeof(state->yields));
-    if (a->duties->sickness.state.standing == STANDING_SENDS_AWAY) {
-        state->sends_away = a->duties->sickness.state.sickness;
-        state->is_lossy = a->duties->sickness.is_lossy;
+    state->cluster_id = d->replica.own->cluster_id;
+    state->member_id = d->replica.own->member_id;
+    state->leader_id = d->replica.seen->leader;
+    state->term = d->replica.seen->current_term;
+    state->voting_suspended = d->replica.seen->voting_suspended;
+    state->disk_hangs = d->replica.seen->disk_hangs;
+    state->low_space = d->replica.seen->cluster_low_space;
+    state->blocked = d->blocked;
+    state->stuck = d->stuck;
+    state->port = d->port;
+    memcpy(state->yields, d->rivals.why, sizeof(state->yields));
+    if (d->sickness.state.standing == STANDING_SENDS_AWAY) {
+        state->sends_away = d->sickness.state.sickness;
+        state->is_lossy = d->sickness.is_lossy;
     }
-    state->peers_lost = a->duties->peers_lost;
-    state->rights_in_doubt = a->duties->rights.in_doubt;
-    state->list_ignored = a->duties->list_ignored;
-    state->archive_has_eras = stamp_era(a->duties->backups.status.last.report.archived_ms) != 0;
-    state->feature_level = a->seen.feature_level;
-    state->configuration = *raft_configuration(a->core);
-    state->rooms = a->duties->rooms;
-    state->groups_known = kind == SUPERVISOR_STATE && duty_reports_are_complete(a);
-    state->alarms = a->duties->alarms;
-    if (a->duties->reports != NULL) {
-        state->outages = a->duties->reports->outages;
+    state->peers_lost = d->peers_lost;
+    state->rights_in_doubt = d->rights.in_doubt;
+    state->list_ignored = d->list_ignored;
+    state->archive_has_eras = stamp_era(d->backups.status.last.report.archived_ms) != 0;
+    state->feature_level = d->replica.seen->feature_level;
+    state->configuration = *raft_configuration(d->replica.core);
+    state->rooms = d->rooms;
+    state->groups_known = kind == SUPERVISOR_STATE && duty_reports_are_complete(d);
+    state->alarms = d->alarms;
+    if (d->reports != NULL) {
+        state->outages = d->reports->outages;
     }
     ACTOR_SEND(to, state);
 }
 
-void duty_status_tell_supervisor(const struct raft_actor *a)
+void duty_status_tell_supervisor(const struct cluster_duties *d)
 {
-    tell_state_to(a, a->to.supervisor, SUPERVISOR_STATE);
+    tell_state_to(d, d->replica.to->supervisor, SUPERVISOR_STATE);
 }
 
-void duty_status_tell(const struct raft_actor *a)
+void duty_status_tell(const struct cluster_duties *d)
 {
-    for (size_t i = 0; i < a->to.client_count; i++) {
-        if (a->duties->groups.count > 1 || !node_client_is_for_partitions(&a->to, i)) {
-            tell_state_to(a, a->to.clients[i], CLIENT_STATE);
+    for (size_t i = 0; i < d->replica.to->client_count; i++) {
+        if (d->groups.count > 1 || !node_client_is_for_partitions(d->replica.to, i)) {
+            tell_state_to(d, d->replica.to->clients[i], CLIENT_STATE);
         }
     }
-    duty_status_tell_supervisor(a);
-    tell_state_to(a, a->to.listener, LISTENER_STATE);
+    duty_status_tell_supervisor(d);
+    tell_state_to(d, d->replica.to->listener, LISTENER_STATE);
 }
 
 static void log_disk(const struct raft_status *before, const struct raft_status *status)
@@ -78,10 +78,10 @@ static void log_disk(const struct raft_status *before, const struct raft_status 
     }
 }
 
-void duty_status_changed(struct raft_actor *a, const struct raft_status *status)
+void duty_status_changed(struct cluster_duties *d, const struct raft_status *status)
 {
-    const struct raft_status seen = a->seen, *before = &seen;
-    raft_status_changed(a, status);
+    const struct raft_status seen = *d->replica.seen, *before = &seen;
+    raft_status_changed(d->replica.actor, status);
     if (before->id != 0 && status->feature_level > before->feature_level) {
         const char *release = feature_level_release(status->feature_level);
         log_event(LOG_NOTICE, "cluster version raised",
@@ -91,17 +91,17 @@ void duty_status_changed(struct raft_actor *a, const struct raft_status *status)
     }
     log_disk(before, status);
     if (status->leader != before->leader || status->configuration_index != before->configuration_index) {
-        duty_clocks_hurry(a);
+        duty_clocks_hurry(d);
     }
     if (status->configuration_index != before->configuration_index ||
         status->configuration_settled_index != before->configuration_settled_index) {
-        const struct configuration *configuration = raft_configuration(a->core);
-        a->own.empty = a->own.empty && configuration->count == 0;
-        duty_identity_log(a, configuration);
-        duty_reports_find_blocked(a);
-        if (!a->duties->bootstrap_pending) {
-            duty_identity_announce(a);
+        const struct configuration *configuration = raft_configuration(d->replica.core);
+        d->replica.own->empty = d->replica.own->empty && configuration->count == 0;
+        duty_identity_log(d, configuration);
+        duty_reports_find_blocked(d);
+        if (!d->bootstrap_pending) {
+            duty_identity_announce(d);
         }
     }
-    duty_status_tell(a);
+    duty_status_tell(d);
 }

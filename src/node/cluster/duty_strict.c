@@ -15,22 +15,22 @@
  * connected to all others. */
 #define CONNECTED_US UINT64_C(4000000)
 
-static bool is_steady(const struct raft_actor *a, uint64_t id, uint64_t now_us)
+static bool is_steady(const struct cluster_duties *d, uint64_t id, uint64_t now_us)
 {
-    uint64_t since_us = raft_peers_connected_since_us(&a->peers, id);
-    return id == a->own.member_id || (since_us != UINT64_MAX && since_us + CONNECTED_US <= now_us);
+    uint64_t since_us = raft_peers_connected_since_us(d->replica.peers, id);
+    return id == d->replica.own->member_id || (since_us != UINT64_MAX && since_us + CONNECTED_US <= now_us);
 }
 
-bool duty_strict_allows(const struct raft_actor *a, const struct member_request *request, uint64_t now_us)
+bool duty_strict_allows(const struct cluster_duties *d, const struct member_request *request, uint64_t now_us)
 {
-    const struct configuration *c = raft_configuration(a->core);
-    if (!a->config.strict_reconfig || configuration_voter_count(c) <= 1) {
+    const struct configuration *c = raft_configuration(d->replica.core);
+    if (!d->replica.config->strict_reconfig || configuration_voter_count(c) <= 1) {
         return true;
     }
     struct margin margin = {0};
     for (const struct member *m = c->members; m < c->members + c->count; m++) {
         if (m->voter_incoming) {
-            margin_add_voter(&margin, is_steady(a, m->id, now_us));
+            margin_add_voter(&margin, is_steady(d, m->id, now_us));
         }
     }
     if (request->action == MEMBER_ADD) {
@@ -39,7 +39,7 @@ bool duty_strict_allows(const struct raft_actor *a, const struct member_request 
     }
     int at = request->action == MEMBER_REMOVE ? member_change_find(c, request->id) : -1;
     /* The majority does not depend on a member that has no vote, or that is down already. */
-    if (at < 0 || !c->members[at].voter_incoming || raft_actor_hello(a, c->members[at].id) == NULL) {
+    if (at < 0 || !c->members[at].voter_incoming || raft_actor_hello(d->replica.actor, c->members[at].id) == NULL) {
         return true;
     }
     /* As in etcd, the member that goes counts as one of the steady ones. */

@@ -31,7 +31,8 @@
 
 /* ---- handlers ------------------------------------------------------------------------------------- */
 
-void raft_actor_start(struct raft_actor *a, uint64_t now_us)
+/* Creates the core from a->boot, and frees that. */
+static void start_replica(struct raft_actor *a, uint64_t now_us)
 {
     struct raft_actor_boot *boot = a->boot;
     boot->core.now_us = now_us;
@@ -50,17 +51,39 @@ void raft_actor_start(struct raft_actor *a, uint64_t now_us)
     a->armed_at_us = UINT64_MAX;
 }
 
+static void start_with_duties(struct raft_actor *a, uint64_t now_us)
+{
+    a->duties = duties_create(&a->config, &a->boot->core, &a->boot->starts, now_us);
+    start_replica(a, now_us);
+    const struct replica replica = {
+        .actor = a,
+        .config = &a->config,
+        .to = &a->to,
+        .core = a->core,
+        .effects = &a->effects,
+        .seen = &a->seen,
+        .revisions = &a->revisions,
+        .report = &a->checks.own,
+        .own = &a->own,
+        .peers = &a->peers,
+        .members = &a->members,
+        .pilot = &a->pilot,
+        .random_state = &a->random_state,
+    };
+    duties_start(a->duties, &replica, now_us);
+}
+
 static void started(void *self, uint64_t now_us)
 {
     struct raft_actor *a = self;
     a->to = *a->links;
     a->now_us = now_us;
     if (a->to.group == GROUP_DEFAULT) {
-        duties_start(a, now_us);
+        start_with_duties(a, now_us);
         return;
     }
     a->revisions.on = true;
-    raft_actor_start(a, now_us);
+    start_replica(a, now_us);
     a->peers.batcher = a->to.batcher;
     a->snapshots.low_space_bytes = a->config.store.low_space_bytes;
     (void)snprintf(a->label, sizeof(a->label), "group=%" PRIu32 " ", a->to.group);
@@ -455,7 +478,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     struct raft_actor *a = self;
     now_us = advance_time(a, now_us);
     if (a->duties != NULL) {
-        duties_handle(a, m, now_us);
+        duties_handle(a->duties, m, now_us);
     } else {
         raft_actor_handle(a, m, now_us);
     }
@@ -470,7 +493,7 @@ static void expired(void *self, uint64_t now_us)
 static void duties_step(struct raft_actor *a, enum round_point point, const struct raft_status *status, uint64_t now_us)
 {
     if (a->duties != NULL) {
-        duties_at(a, point, status, now_us);
+        duties_at(a->duties, point, status, now_us);
     }
 }
 
@@ -485,7 +508,7 @@ static void round_once(struct raft_actor *a, uint64_t now_us)
     raft_renewals_flush(a, now_us);
     raft_members_flush(a, &status, now_us);
     if (a->duties != NULL) {
-        duties_at(a, ROUND_AFTER_MEMBERS, &status, now_us);
+        duties_at(a->duties, ROUND_AFTER_MEMBERS, &status, now_us);
     } else {
         raft_placement_flush(a, &status, now_us);
     }
@@ -500,10 +523,12 @@ static void round_once(struct raft_actor *a, uint64_t now_us)
     raft_status_note_lag(a, &status, now_us);
     duties_step(a, ROUND_BEFORE_SENDING, &status, now_us);
     raft_output_send(a, &status);
-    if (a->effects.state_changed) {
-        (a->duties != NULL ? duty_status_changed : raft_status_changed)(a, &status);
+    if (a->effects.state_changed && a->duties != NULL) {
+        duty_status_changed(a->duties, &status);
+    } else if (a->effects.state_changed) {
+        raft_status_changed(a, &status);
     }
-    raft_output_finish(a, &status, duties_deadline_us(a), now_us);
+    raft_output_finish(a, &status, duties_deadline_us(a->duties), now_us);
 }
 
 static void step_and_carry_out(struct raft_actor *a, uint64_t now_us)
@@ -511,7 +536,7 @@ static void step_and_carry_out(struct raft_actor *a, uint64_t now_us)
     now_us = advance_time(a, now_us);
     do {
         round_once(a, now_us);
-    } while (duties_need_round(a));
+    } while (duties_need_round(a->duties));
 }
 
 static void finish(struct raft_actor *a)

@@ -56,6 +56,11 @@ void raft_checks_free(struct raft_checks *c)
     mem_free(c->copies_begun);
 }
 
+void raft_checks_judge_again(struct raft_actor *a)
+{
+    a->checks.judges = true;
+}
+
 void raft_checks_hurry(struct raft_checks *c)
 {
     c->changed = true;
@@ -399,7 +404,7 @@ void raft_checks_flush(struct raft_actor *a, uint64_t now_us)
     }
     c->judges = false;
     if (a->duties != NULL) {
-        duty_alarms_look(a);
+        duty_alarms_look(a->duties, c);
     }
     if (now_us >= c->tick_at_us) {
         tick(a, now_us);

@@ -95,7 +95,7 @@ void raft_confirm_flush(struct raft_actor *a, uint64_t now_us)
     c->asked_us = now_us;
     c->reads_wait = c->writes_wait = false;
     if (a->duties != NULL) {
-        duty_sequencer_confirm(a, GROUP_DEFAULT, c->asked);
+        duty_sequencer_confirm(a->duties, GROUP_DEFAULT, c->asked);
         return;
     }
     struct raft_confirm *m = MSG_NEW(struct raft_confirm, RAFT_CONFIRM, NULL);

@@ -13,7 +13,7 @@
 void raft_members_fail(struct raft_actor *a, const struct member_waiting *w, enum err error)
 {
     if (w->origin != 0) {
-        duty_members_refuse(a, w, error);
+        duty_members_refuse(a->duties, w, error);
         return;
     }
     /* These errors tell the client that nothing was done, but they concern only the last attempt (trap 51). */
@@ -118,7 +118,7 @@ void raft_members_flush(struct raft_actor *a, struct raft_status *status, uint64
     for (size_t i = 0; i < a->members.count;) {
         struct member_waiting *w = &a->members.waiting[i];
         bool transfer = w->request.action == MEMBER_TRANSFER;
-        if (transfer ? try_transfer(a, status, w, now_us) : duty_members_advance(a, status, w, now_us)) {
+        if (transfer ? try_transfer(a, status, w, now_us) : duty_members_advance(a->duties, status, w, now_us)) {
             raft_members_remove(&a->members, i);
         } else {
             i++;

@@ -123,7 +123,7 @@ void raft_output_send(struct raft_actor *a, const struct raft_status *status)
             continue;
         }
         if (a->revisions.on) { /* then only the sequencer and keepalives begin rounds of ReadIndex */
-            duty_sequencer_round(a, &out->reads[i]);
+            duty_sequencer_round(a->duties, &out->reads[i]);
         }
         raft_reads_answer(a, &out->reads[i], 0);
     }

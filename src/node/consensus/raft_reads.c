@@ -125,7 +125,7 @@ static void pass_on(struct raft_actor *a, struct read_request *request, uint64_t
         request->query->cluster_time_us = status->cluster_time_us;
     }
     if (request->query != NULL && request->query->kind == QUERY_TIMES && a->duties != NULL) {
-        request->query->now_ms = duties_clock_ms(a);
+        request->query->now_ms = duties_clock_ms(a->duties);
     }
     request->base.kind = APPLY_READ;
     ACTOR_SEND(a->to.apply, request);

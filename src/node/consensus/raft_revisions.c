@@ -56,6 +56,11 @@ void raft_revisions_init(struct raft_actor *a)
     raft_confirm_init(a);
 }
 
+void raft_revisions_want(struct raft_actor *a)
+{
+    a->revisions.wanted = a->to.groups != NULL;
+}
+
 void raft_revisions_free(struct raft_actor *a)
 {
     struct raft_revisions *r = &a->revisions;
@@ -500,7 +505,7 @@ static void send_question(struct raft_actor *a, struct sequence_question *questi
     question->group = a->to.group;
     question->member_id = a->own.member_id;
     if (a->duties != NULL) {
-        duty_sequencer_ask(a, question, is_confirmed);
+        duty_sequencer_ask(a->duties, question, is_confirmed);
         return;
     }
     struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);

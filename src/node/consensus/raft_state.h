@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_state.h: the state of the raft actor, which is one replica of a group. Only the actor's own files include it,
- * here and in src/node/cluster. All of them run in the actor's thread.
+ * raft_state.h: the state of the raft actor, which is one replica of a group. Only the files of this folder include
+ * it. replica.h declares the functions that the duties of group 0 may call too.
  *
  * The replica's files, in a useful order to read them:
  *
@@ -41,6 +41,7 @@
 #include "raft_revisions.h"
 #include "raft_snapshots.h"
 #include "raft_throttle.h"
+#include "replica.h"
 #include "request_outcome.h"
 #include "recent_count.h"
 #include "stage_times.h"
@@ -152,29 +153,11 @@ struct raft_actor {
 
 /* ---- raft_actor.c -------------------------------------------------------------------------------------- */
 
-/* Create the core from a->boot, and free that. */
-void raft_actor_start(struct raft_actor *a, uint64_t now_us);
-/* Takes the message. */
-void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us);
-/* The member has connected, and a->peers has its handshake. */
-void raft_actor_peer_up(struct raft_actor *a, uint64_t member_id, uint64_t now_us);
 /* A PREPARE may have been abandoned, so the group recovers early for a while (apply/silent_coordinator.h). */
 void raft_actor_suspect_coordinator(struct raft_actor *a, uint64_t now_us);
 
 /* ---- raft_state.c -------------------------------------------------------------------------------------- */
 
-void raft_actor_step(struct raft_actor *a, struct raft_event *event);
-/* Answer a request of this node with an error. Requests of other nodes are ignored. */
-void raft_actor_refuse(struct raft_actor *a, uint64_t request_id, enum err error);
-/* Send a message to a member; takes what the message owns. */
-void raft_actor_send(struct raft_actor *a, struct raft_message *message);
-/* The handshake of a member, which may be this node; NULL: it is not connected. */
-const struct peer_hello *raft_actor_hello(const struct raft_actor *a, uint64_t id);
-/* Become the member with given_id and restart. 0: draw an id, because this node's files are older copies, and it may
- * have forgotten votes and acknowledgements (docs/decisions/0057-lost-and-older-files.md). */
-void raft_actor_renew(struct raft_actor *a, const char *told_by, uint64_t given_id, bool leaves);
-/* This node belongs to no cluster yet. */
-bool raft_actor_is_blank(const struct raft_actor *a);
 /* For log lines: "none" for id 0, "unknown" for a node that is no member. */
 const char *raft_actor_member_name(const struct raft_actor *a, uint64_t id);
 
@@ -192,10 +175,6 @@ void raft_actor_status(struct raft_actor *a, struct node_status *status);
 void raft_status_note_rate(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* Sends RAFT_BEHIND while this replica applies entries long after they were committed. */
 void raft_status_note_lag(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* Answer a request of this node with the status. Requests of other nodes are ignored. */
-void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id);
-/* The core reported state_changed: log what is new, and keep the status in a->seen. */
-void raft_status_changed(struct raft_actor *a, const struct raft_status *status);
 
 /* ---- raft_placement.c ---------------------------------------------------------------------------------- */
 
@@ -204,8 +183,6 @@ void raft_placement_take(struct raft_actor *a, const struct raft_placement *m);
 void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m);
 /* The leader of a data group changes its members and reports them, once a->members.look_at_us has come. */
 void raft_placement_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* If this node leads one of several groups, tell all nodes about the replicas. */
-void raft_placement_report(const struct raft_actor *a);
 /* The leader has reported members without this node. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m);
 
@@ -213,35 +190,18 @@ void raft_placement_reported(struct raft_actor *a, const struct group_reported *
 
 #define PILOT_LOOK_US UINT64_C(1000000) /* or an election timeout, if that is shorter */
 
-void raft_members_take(struct raft_actor *a, const struct raft_change_members *m);
-/* Queue a copy of the request, or refuse it with ERR_OVERLOAD. */
-void raft_members_add(struct raft_actor *a, const struct member_waiting *w);
-void raft_members_remove(struct raft_members *m, size_t at);
-/* Answer that the request will not be carried out. */
-void raft_members_fail(struct raft_actor *a, const struct member_waiting *w, enum err error);
 /* Advances the requests that wait, and drops the expired ones. Call it before the core's FLUSH. It fills *status with
  * the core's status after that work. */
 void raft_members_flush(struct raft_actor *a, struct raft_status *status, uint64_t now_us);
-uint64_t raft_members_look_us(const struct raft_actor *a);
 void raft_members_stop(struct raft_actor *a);
 
 /* ---- raft_pilot.c -------------------------------------------------------------------------------------- */
 
-void raft_pilot_view(const struct raft_actor *a, uint64_t now_us, struct pilot_view *out);
-/* Like raft_pilot_view, and also notes since when each member has been heard without a break. */
-void raft_pilot_observe(struct raft_actor *a, uint64_t now_us, struct pilot_view *out);
-/* Keeps a copy of the standings. A leader acts on them in this round. */
-void raft_pilot_take_standings(struct raft_actor *a, const struct standings *standings);
 /* Note whether this node leads and when the members changed. */
 void raft_pilot_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* Leader: no change of the members is under way, so another one may begin. */
-bool raft_pilot_settled(const struct raft_actor *a, const struct raft_status *status);
-void raft_pilot_report(const struct raft_actor *a, uint64_t now_us, struct cluster_report *out);
 
 /* ---- raft_features.c ----------------------------------------------------------------------------------- */
 
-/* Called about once a second: raise the level if this node leads and it is time. */
-void raft_features_look(struct raft_actor *a, uint64_t now_us);
 /* On the leader: whether every member understands this feature level. */
 bool raft_features_possible(const struct raft_actor *a, unsigned level);
 /* Leader: raise the level so that commands that need it can be appended. ERR_NOT_AGREED: some member does not
@@ -254,8 +214,6 @@ void raft_features_report(const struct raft_actor *a, struct upgrade_report *out
 
 /* ---- raft_proposals.c ---------------------------------------------------------------------------------- */
 
-/* Queue a command; takes the message. Refuses it if the queue is full. */
-void raft_proposals_hold(struct raft_actor *a, struct raft_propose *propose);
 /* Append the queued commands, or forward them to the leader. They stay queued while no leader is known. */
 void raft_proposals_flush(struct raft_actor *a, uint64_t now_us);
 /* Append what apply proposed for the leader, or drop it if this node does not lead. */
@@ -266,9 +224,6 @@ void raft_proposals_refused(struct raft_actor *a, const struct raft_message *mes
 /* Append the block to this leader's log, stamped with cluster time. ERR_OVERLOAD, ERR_NOT_LEADER, ERR_NO_LEADER,
  * ERR_LEADER_CHANGED: nothing was appended. */
 enum err raft_proposals_append(struct raft_actor *a, struct entries *block, uint64_t now_us);
-/* Appends a command of this node, which no client waits for. The errors are those of raft_proposals_append and
- * raft_features_raise. */
-enum err raft_proposals_append_own(struct raft_actor *a, const struct command *command, uint64_t now_us);
 /* Copy a command to the end of a block that is not in the log yet. */
 void raft_proposals_add(struct entries *block, const struct entry *e);
 /* Send commands that `to` forwarded in this term back to it. Takes the block. */
@@ -284,8 +239,6 @@ void raft_reads_take(struct raft_actor *a, struct read_request *request, uint64_
 /* Call it before the core's flush, with the same time. Answers reads of bounded staleness for which known_index is
  * fresh enough, and adds the others to the batch. */
 void raft_reads_flush(struct raft_actor *a, uint64_t now_us);
-/* Asks the core for a round of ReadIndex that begins after now. Returns the batch that its answer will name. */
-uint64_t raft_reads_join_round(struct raft_actor *a, uint64_t now_us);
 /* Answers the reads of one batch. For a sequenced batch, `revision` is the one to read at. It is 0 if the answer comes
  * from the core. */
 void raft_reads_answer(struct raft_actor *a, const struct raft_read_answer *answer, int64_t revision);
@@ -305,10 +258,6 @@ uint64_t raft_confirm_vouch(const struct raft_actor *a);
 bool raft_confirm_is_vouched(const struct raft_actor *a, const struct raft_message *m);
 /* Only on the sequencer's node. Returns the number of the round that will confirm a request that begins to wait now. */
 uint64_t raft_confirm_join(struct raft_actor *a, bool is_read);
-/* Group 0 has ended the round with this number, and all before it. */
-void raft_confirm_done(struct raft_actor *a, uint64_t number);
-/* Keeps a copy of the view. */
-void raft_confirm_take_view(struct raft_actor *a, const struct node_view *view);
 /* When the next round is due; UINT64_MAX: none is wanted, or too many are under way. raft_confirm_flush begins it. */
 uint64_t raft_confirm_due_us(const struct raft_actor *a);
 void raft_confirm_flush(struct raft_actor *a, uint64_t now_us);
@@ -334,9 +283,6 @@ void raft_revisions_applied(struct raft_actor *a, const struct raft_applied *m);
 void raft_revisions_admit_unconfirmed(struct raft_actor *a);
 /* A message of another node, or of another group on this node. */
 void raft_revisions_received(struct raft_actor *a, const struct raft_message *m, uint64_t now_us);
-/* Handles an answer of the sequencer. rights_index is what duty_rights_told has returned on the sequencer's node. */
-void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t rights_index,
-                           uint64_t now_us);
 /* Call it before the core's FLUSH, after proposals and reads. */
 void raft_revisions_flush(struct raft_actor *a, uint64_t now_us);
 /* Call it after the core's FLUSH: answer the reads whose index is committed. */

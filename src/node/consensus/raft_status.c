@@ -34,7 +34,7 @@ void raft_actor_status(struct raft_actor *a, struct node_status *status)
         status->stages = stage_times_longest(&a->stage_times, status->stages_since_us, a->now_us);
     }
     if (a->duties != NULL) {
-        duties_add_status(a, status);
+        duties_add_status(a->duties, status);
     }
 }
 
@@ -105,4 +105,16 @@ void raft_status_changed(struct raft_actor *a, const struct raft_status *status)
         recent_count_add(&a->recent_leader_changes, METRICS_LEADERS_SPAN_US, a->now_us);
     }
     a->seen = *status;
+}
+
+void raft_status_touch(struct raft_actor *a)
+{
+    a->effects.state_changed = true;
+}
+
+void raft_status_add_counters(const struct raft_actor *a, struct node_metrics *metrics)
+{
+    metrics->leader_changes = a->leader_changes;
+    metrics->recent_leader_changes = recent_count_sum(&a->recent_leader_changes, METRICS_LEADERS_SPAN_US, a->now_us);
+    metrics->late_heartbeats = a->late_heartbeats;
 }

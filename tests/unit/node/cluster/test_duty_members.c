@@ -677,7 +677,7 @@ static void an_uncommitted_admission_gives_no_id(void)
     struct configuration newest = *raft_harness_members(&h);
     newest.members[1].joined_as = 54;
     newest.members[newest.count++] = (struct member){.id = 55, .joined_as = 56};
-    duty_identity_hide_uncommitted(h.raft, &newest);
+    duty_identity_hide_uncommitted(h.raft->duties, &newest);
     CU_ASSERT_EQUAL(configuration_find_joined(&newest, 54), 1);
     CU_ASSERT_EQUAL(configuration_find_joined(&newest, 56), -1);
     raft_harness_destroy(&h);

@@ -14,6 +14,7 @@
 #include "node/cluster/bootstrap.h"
 #include "node/cluster/member_change.h"
 #include "node/cluster/duties_state.h"
+#include "node/consensus/raft_state.h"
 
 #define HARNESS_MS         UINT64_C(1000)
 #define HARNESS_SECOND     UINT64_C(1000000)
