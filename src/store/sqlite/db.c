@@ -517,6 +517,7 @@ static enum err open_connection(struct db *db, bool *created, struct problem *pr
 enum err db_open(struct db *db, const struct db_settings *settings, bool *created, struct problem *problem)
 {
     ASSERT(settings->first_format > 0 && settings->first_format <= settings->format);
+    ASSERT(settings->schema == NULL || settings->schema_format >= settings->first_format);
     memset(db, 0, sizeof(*db));
     db->settings = *settings;
     db->path = mem_strdup(settings->path);

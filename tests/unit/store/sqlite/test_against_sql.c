@@ -39,8 +39,13 @@ static int64_t number(struct db *db, const char *format, ...)
 
 static struct db_settings settings_of(const struct subject *s, const char *schema)
 {
-    return (struct db_settings){
-        .path = s->path, .name = "test", .application_id = 1, .format = 1, .first_format = 1, .schema = schema};
+    return (struct db_settings){.path = s->path,
+                                .name = "test",
+                                .application_id = 1,
+                                .format = 1,
+                                .first_format = 1,
+                                .schema_format = 1,
+                                .schema = schema};
 }
 
 static void start(struct subject *s, uint64_t seed)
