@@ -10,16 +10,43 @@ import threading
 import unittest
 
 import contents
-from harness import released
-
-from harness import cluster as e2e, rpc, secured, watching, web
+from harness import acknowledged, cluster as e2e, released, rpc, secured, watching, web
 from harness.rpc import grpc
 from harness.users import DENIED, User, basic, password, refusal
 
-KEYS = ("ann/a", "ann/z")  # in two partitions
-WRITES_PER_STEP = 12
+PREFIXES = ("ann/a", "ann/z")  # in two partitions
+WRITES_PER_STEP = 6  # of each writer
 PAUSE_S = 0.01
 TRANSIENT = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED)
+
+
+class Rotation(acknowledged.Route):
+    def __init__(self, client: Client) -> None:
+        super().__init__(None)
+        self.users, self.failed = itertools.cycle(client.users), client.note
+
+    def client(self) -> User:
+        return next(self.users)
+
+
+class Renewing(acknowledged.Writer):
+    """Overwrites one key with a lease, and renews the lease after each put."""
+
+    def __init__(self, client: Client, prefix: str, lease: int) -> None:
+        super().__init__(Rotation(client), 0, prefix, len(PREFIXES) * PAUSE_S, keys=1)
+        self.lease = lease
+
+    def send(self, user: User, write: acknowledged.Write):
+        put = user.channel.unary_unary("/etcdserverpb.KV/Put", response_deserializer=user.rpc.PutResponse.FromString)
+        request = user.rpc.PutRequest(key=write.keys[0], value=write.value, lease=self.lease)
+        response = put(request.SerializeToString(), timeout=5, metadata=user.metadata)
+        # One request and one answer. Read as a stream, a call to a stopping node can hang in gRPC 1.51 beyond its timeout.
+        renew = user.channel.unary_unary("/etcdserverpb.Lease/LeaseKeepAlive")
+        try:
+            renew(user.rpc.LeaseKeepAliveRequest(ID=self.lease).SerializeToString(), timeout=5, metadata=user.metadata)
+        except grpc.RpcError as error:
+            self.route.failed(error)
+        return response
 
 
 class Client:
@@ -27,36 +54,20 @@ class Client:
 
     def __init__(self, cluster: e2e.Cluster, token: str, lease: int, revision: int) -> None:
         self.users = [User(node.client_address, token) for node in cluster]
-        self.lease = lease
         self.stop = threading.Event()
         self.problems: list[str] = []
-        self.written: list[int] = []
         self.seen: list[list[tuple[int, bytes, int]]] = [[] for _ in self.users]
         self.streams: dict[int, watching.Stream] = {}
         for user in self.users:
             user.channel.subscribe(lambda state: None, try_to_connect=True)  # so that it dials a restarted node
-        self.threads = [threading.Thread(target=self.write, daemon=True)]
-        self.threads += [threading.Thread(target=self.watch, args=(at, revision), daemon=True) for at in range(len(self.users))]
-        for thread in self.threads:
+        self.writers = [Renewing(self, prefix, lease) for prefix in PREFIXES]
+        self.threads = [threading.Thread(target=self.watch, args=(at, revision), daemon=True) for at in range(len(self.users))]
+        for thread in self.writers + self.threads:
             thread.start()
 
     def note(self, error: grpc.RpcError | None) -> None:
         if error is not None and error.code() not in TRANSIENT:
             self.problems.append(f"{error.code()}: {error.details()}")
-
-    def write(self) -> None:
-        for user, key in zip(itertools.cycle(self.users), itertools.cycle(KEYS)):
-            if self.stop.wait(PAUSE_S):
-                return
-            put = user.channel.unary_unary("/etcdserverpb.KV/Put", response_deserializer=user.rpc.PutResponse.FromString)
-            try:
-                request = user.rpc.PutRequest(key=key.encode(), lease=self.lease).SerializeToString()
-                self.written.append(put(request, timeout=5, metadata=user.metadata).header.revision)
-                # One request and one answer. Read as a stream, a call to a stopping node can hang in gRPC 1.51 beyond its timeout.
-                renew = user.channel.unary_unary("/etcdserverpb.Lease/LeaseKeepAlive")
-                renew(user.rpc.LeaseKeepAliveRequest(ID=self.lease).SerializeToString(), timeout=5, metadata=user.metadata)
-            except grpc.RpcError as error:
-                self.note(error)
 
     def watch(self, at: int, revision: int) -> None:
         user, seen = self.users[at], self.seen[at]
@@ -72,14 +83,16 @@ class Client:
 
     def goes_on(self, what: str) -> None:
         """More writes succeed, and every watcher gets them."""
-        count = len(self.written) + WRITES_PER_STEP
-        e2e.wait_until(lambda: self.problems or len(self.written) >= count, f"writes go on: {what}")
-        newest = self.written[-1]
+        goals = {writer: len(writer.acknowledged) + WRITES_PER_STEP for writer in self.writers}
+        e2e.wait_until(lambda: self.problems or all(len(w.acknowledged) >= goal for w, goal in goals.items()), f"writes go on: {what}")
+        newest = max(writer.revision() for writer in self.writers)
         e2e.wait_until(lambda: self.problems or all(s and s[-1][0] >= newest for s in self.seen), f"watchers go on: {what}")
         assert not self.problems, f"{what}: {self.problems[:3]}"
 
     def end(self) -> None:
         self.stop.set()
+        for writer in self.writers:
+            writer.end()
 
         def all_ended() -> bool:
             for stream in list(self.streams.values()):  # a watcher may just have opened another one
@@ -152,15 +165,17 @@ class From0_5(unittest.TestCase):
         client = Client(self.cluster, ann.token, granted.ID, ann.range("ann/").header.revision)
         try:
             self.upgrade(client)
-            written = set(client.written)
+            written = {write.header.revision for writer in client.writers for write in writer.acknowledged}
             client.goes_on("at the end")
         finally:
             client.end()
+        for writer in client.writers:
+            writer.check(ann)
         for seen in client.seen:
             self.assertLessEqual(written, {revision for revision, _, _ in seen})
             self.assertEqual(seen, sorted(set(seen)))
-            for key in KEYS:
-                versions = [version for _, of, version in seen if of == key.encode()]
+            for writer in client.writers:
+                versions = [version for _, key, version in seen if key in writer.writes]
                 self.assertEqual(versions, list(range(1, len(versions) + 1)))
         self.cluster.check_logs()
 
