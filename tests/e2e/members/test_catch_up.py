@@ -29,19 +29,24 @@ class CatchUp(replacing.Replacing):
 
     def test_one_snapshot_is_enough_when_writes_outrun_the_log(self):
         """The transfer is slow until the clients have written eight times what the log usually keeps."""
+        def change_config(old, new):
+            for node in others:
+                path = pathlib.Path(node.config_path)
+                path.write_text(path.read_text().replace(old, new))
+                node.signal(signal.SIGHUP)
+                node.wait_log("configuration reloaded")
+
         slow = "snapshot_bytes_per_second = 500000;"
-        cluster = self.prepare(e2e.Cluster(raft=SMALL_LOG + slow)).start()
-        self.fill(cluster, 64 * MIB)
+        cluster = self.prepare(e2e.Cluster(raft=SMALL_LOG)).start()
+        self.fill(cluster, 64 * MIB)  # at full speed, because a follower may already need a snapshot here
         lost, others = self.lose_follower(cluster)
+        change_config(SMALL_LOG, SMALL_LOG + slow)
         with Puts(others, *replacing.LOAD) as load:
             lost.start()
             lost.wait_log("receiving a snapshot")
             load.wait_for_more(8 * LOG_KEEP // VALUE_BYTES)
             self.assertNotIn("snapshot installed", lost.log_text())
-            for node in others:
-                path = pathlib.Path(node.config_path)
-                path.write_text(path.read_text().replace(slow, ""))
-                node.signal(signal.SIGHUP)
+            change_config(slow, "")
             self.wait_replaced(lost)
         self.check_equal(cluster)
 
