@@ -52,6 +52,8 @@ static enum cli_exit ask_revision(struct cli_session *session, struct past *past
         node->marked_ms = times->n_marks > 0 ? times->marks[0]->time_ms : 0;
         past->oldest_ms = times->oldest != NULL ? times->oldest->time_ms : 0;
         cli_free(times);
+    } else if (session->answer.status == GRPC_UNIMPLEMENTED) {
+        fprintf(stderr, "  only holdfast keeps revision timestamps; with etcd, use --rev\n");
     }
     return code;
 }

@@ -102,7 +102,7 @@ class GetAt(Base):
         self.addCleanup(fake.close)
         code, _, err = ctl.ctl(fake.address, "get", "a", "--at", "1 minute ago")
         self.assertEqual(code, ctl.REFUSED)
-        self.assertIn("--rev works with every version", err)
+        self.assertIn("with etcd, use --rev", err)
 
 
 class Undo(Base):
