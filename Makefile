@@ -146,7 +146,8 @@ $(eval $(call layer_rule,$(LIBRARIES)))
 # src/store/log and src/store/kv do not use each other: each links without the other.
 $(OUT)/layers/store-without-%: $(call folder_objects,store) $(filter-out %/libstore.a,$(LIBRARY_FILES))
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS_ALL) -s -nostartfiles -Wl,--entry=0 -o $@ $(filter-out $(OUT)/src/store/$*/%,$^) $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -s -nostartfiles -Wl,--entry=0 -o $@ \
+	    $(filter-out $(OUT)/src/store/$*/% $(OUT)/src/store/migrate/$*_%,$^) $(PKG_LIBS)
 
 # The interface of src/store/sqlite (docs/sqlite.md). Other code includes no other header of it, also not indirectly, and calls
 # nothing that leads to SQLite's files or WAL.
