@@ -16,7 +16,7 @@ import subprocess
 import tempfile
 import threading
 
-from harness import cluster as e2e
+from harness import cluster as e2e, rpc
 from harness.ctl import OK, REFUSED, SERVER, UNREACHABLE, USAGE, CtlTest, on_terminal
 
 
@@ -69,7 +69,6 @@ class Maintenance(CtlTest):
 
     def test_hashes_that_differ(self):
         """Members as they must never be: one differs, one has compacted elsewhere, one is gone."""
-        rpc = __import__("rpc")
         answers = []
 
         def serve(address, index):
@@ -134,7 +133,6 @@ class Maintenance(CtlTest):
 
     def test_compaction_that_takes_long(self):
         """The rows of a large store go after the call has timed out. The compaction stands, and the tool finds that out."""
-        rpc = __import__("rpc")
         asked = []
 
         def compact(requests, context):
@@ -150,7 +148,6 @@ class Maintenance(CtlTest):
         self.assertIn("continues in the background", err)
 
     def snapshots(self, blobs, status=None):
-        rpc = __import__("rpc")
 
         def serve(_requests, context):
             for blob in blobs:
@@ -263,7 +260,7 @@ class Maintenance(CtlTest):
 
     def test_long_work_outlasts_the_timeout(self):
         """The server answers only after both commands have said that they wait, which is later than their --timeout."""
-        messages = __import__("rpc").proto("rpc")
+        messages = rpc.proto("rpc")
         done = threading.Event()
         self.addCleanup(done.set)
 
@@ -288,7 +285,7 @@ class Maintenance(CtlTest):
 
     def test_keepalives_outlast_the_timeout(self):
         """The stream goes on only after the first progress line, which is later than --timeout."""
-        response = __import__("rpc").proto("rpc").SnapshotResponse
+        response = rpc.proto("rpc").SnapshotResponse
         done = threading.Event()
         self.addCleanup(done.set)
 
@@ -317,7 +314,7 @@ class Maintenance(CtlTest):
         stalled = threading.Event()
 
         def serve(_requests, _context):
-            yield __import__("rpc").proto("rpc").SnapshotResponse(blob=b"x").SerializeToString()
+            yield rpc.proto("rpc").SnapshotResponse(blob=b"x").SerializeToString()
             stalled.wait()
 
         half = self.fake({"/etcdserverpb.Maintenance/Snapshot": serve})

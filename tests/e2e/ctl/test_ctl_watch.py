@@ -8,7 +8,7 @@ import os
 import signal
 import sys
 
-from harness import cluster as e2e
+from harness import cluster as e2e, rpc
 from harness.ctl import OK, REFUSED, UNREACHABLE, USAGE, CtlTest, Running, ctl, small_pipe
 
 
@@ -177,7 +177,6 @@ class Watch(CtlTest):
 
     def test_progress(self):
         """Progress is printed when asked for, and a break after it goes on behind it."""
-        rpc = __import__("rpc")
         starts = []
 
         def serve(requests, _context):
@@ -202,7 +201,6 @@ class Watch(CtlTest):
 
     def test_repeats_are_dropped(self):
         """A server that sends again what was told already, or cuts off within its answer, does no harm."""
-        rpc = __import__("rpc")
         starts = []
 
         def serve(requests, context):
