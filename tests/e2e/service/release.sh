@@ -65,12 +65,27 @@ can_be_restored() {
         'cd prod && holdfastctl backup verify -f holdfast.conf --s3-credentials-file s3 --identity-file backup.key'
 }
 
+# enable_backups PAGE: by that version of docs/backups.md.
+enable_backups() {
+    listing "$1" "Enabling continuous backup" ini | sed s/SECRET/long-secret/ >"$WORK/desk/root/prod/s3"
+    section "Enabling continuous backup" "$1" "s|backups/prod|&/$((++clusters))|"
+    put_and_archive shop/a apple
+}
+
 # start_cluster [OPTION...]: by docs/security.md, with these options for `config new`; then backups by docs/backups.md.
 start_cluster() {
     run_first_commands "$@"
-    listing "$page" "Enabling continuous backup" ini | sed s/SECRET/long-secret/ >"$WORK/desk/root/prod/s3"
-    section "Enabling continuous backup" "$page" "s|backups/prod|&/$((++clusters))|"
-    put_and_archive shop/a apple
+    enable_backups "$page"
+}
+
+# The same with the holdfastctl and the manual of 0.5.0, whose nodes reject the settings that today's `config new` writes.
+start_old_cluster() {
+    git -C "$source_tree" archive --prefix=old-manual/ $OLD_COMMIT:docs | tar -x -C "$WORK"
+    check "the desk changes to the holdfastctl of 0.5.0" inside desk sh -ec '/usr/local/sbin/holdfast-uninstall
+        apt-get install -y --no-install-recommends /first/holdfast-client_*.deb'
+    section "Creating a secure cluster" "$WORK/old-manual/security.md" '/^holdfastctl status$/q' # only its first block
+    enable_backups "$WORK/old-manual/backups.md"
+    check "and back to that of the release" inside desk sh -ec 'apt-get purge -y holdfast-client; holdfast-*/install'
 }
 
 from_the_tar_file() {
@@ -101,7 +116,7 @@ from_packages() {
     for name in "${hosts[@]}"; do
         check "$name installs $(cd "$template/first" && echo *)" inside "$name" sh -c 'apt-get install -y --no-install-recommends /first/*.deb'
     done
-    start_cluster
+    if [ "$suite" = bullseye ]; then start_cluster; else start_old_cluster; fi
     check "host1: the debs" inside host1 sh -c 'apt-get install -y --reinstall -o Dpkg::Options::=--force-confold /release/*.deb'
     is_upgraded host1 /usr/bin
     is_whole apple
