@@ -15,8 +15,8 @@
  *   3. The level never falls. Once the entry is in a node's log, that node refuses connections to nodes that understand
  *      less, and older versions refuse its files. Until then every node can go back to the older version.
  *   4. A node connects only to the previous release and later ones, so all its peers understand FEATURE_LEVEL_OLDEST.
- *      Stored data may have a lower level. A leader raises that at once, and no code that proposes or sends anything
- *      asks for it. Only what reads files or applies old entries does.
+ *      Stored data may have a lower level. A leader of this release raises it at once, so commands are proposed without
+ *      asking for it. A leader of the previous release refuses them while it cannot raise it (docs/upgrading.md).
  *
  * How to add an operation, a message or a table: docs/changing.md, "Backward compatibility and feature levels".
  */

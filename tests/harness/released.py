@@ -91,6 +91,7 @@ def programs(release: Release = V0_1, optimized: bool = False, names: Sequence[s
 
 if __name__ == "__main__":
     with contextlib.suppress(unittest.SkipTest):  # the tests report it
+        programs(V0_1)
         programs(V0_2)
         for recent in (V0_3, V0_4, V0_5):
             programs(recent, names=("holdfastd", "holdfastctl"))

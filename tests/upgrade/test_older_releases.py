@@ -19,7 +19,7 @@ def formats(node):
 
 
 class From0_3(rolling.Rolling):
-    release, extra = released.V0_3, contents.PARTITIONS
+    release, announced, extra = released.V0_3, "0.3.0", contents.PARTITIONS
 
     def check_history(self, load):
         self.assertGreater(load.check_history(), 0)  # the revisions of partitions have gaps
@@ -36,7 +36,7 @@ class From0_3(rolling.Rolling):
             n3.program = e2e.HOLDFASTD
             n3.start()
             for name in "n1", "n2":
-                n3.wait_log(f"node '{name}' runs holdfast {self.release.version}, which is too old")
+                n3.wait_log(f"node '{name}' runs holdfast {self.announced}, which is too old")
             self.cluster["n1"].wait_log("upgrade all nodes to 0.5 first, or stop all nodes and upgrade them together")
             self.assertFalse(n3.healthy())
             self.exchange(n3, self.old)
@@ -47,11 +47,13 @@ class From0_3(rolling.Rolling):
 
     def test_through_0_5(self):
         def upgrade(load):
-            for program in str(released.programs(released.V0_5) / "holdfastd"), e2e.HOLDFASTD:
+            between = str(released.programs(released.V0_5) / "holdfastd")
+            for program, extra in (between, "membership = { finish_upgrade_after_s = 0; };"), (e2e.HOLDFASTD, ""):
                 for node in self.cluster:
+                    node.write_config(extra=extra)
                     self.exchange(node, program)
                     self.progress(load, f"{node.name} runs {program}")
-            self.version_becomes_0_4()
+                self.version_becomes_0_4()
 
         self.run_under_load(upgrade)
 
@@ -74,8 +76,16 @@ class From0_3(rolling.Rolling):
         self.run_under_load(upgrade)
 
 
+class From0_1(From0_3):
+    release, announced, extra = released.V0_1, "0.1", ""
+
+
+class From0_2(From0_3):
+    release, announced = released.V0_2, "0.2.0"
+
+
 class From0_4(From0_3):
-    release = released.V0_4
+    release, announced = released.V0_4, "0.4.0"
 
 
 if __name__ == "__main__":
