@@ -23,9 +23,8 @@ from typing import Any
 
 from harness import disks  # before gRPC starts threads
 
-from harness import archive, clones, cluster as e2e, damage, exposures, groups, isolation, odd_machine, rpc, secured, users
-
-from harness import released
+from harness import archive, clones, cluster as e2e, damage, exposures, groups, isolation, odd_machine, released, rpc, secured
+from harness import threads, users
 
 MIB, DAY_S = 1 << 20, 86400
 SLOW_SYNC_MS = 500  # far more than a node attributes to a busy CPU
@@ -185,6 +184,22 @@ class Conditions(Examined):
         self.see("no_leader", "n2 and n3 do not answer", severity="CRITICAL")
         n2.start()
         n3.start()
+
+    def test_a_member_answers_only_its_peers(self) -> None:
+        follower = self.begin().followers()[0]
+        with threads.stalled(follower, "client"):
+            self.see("member_unreachable", f"{follower.name} is connected to the cluster", follower)
+
+    def test_a_member_does_not_serve_for_an_unknown_cause(self) -> None:
+        """Another program has locked its kv.db, so it applies no more once its overlay is full."""
+        follower = self.begin(extra=f"kv = {{ overlay_bytes_max = {8 * MIB}; flush_bytes_max = {MIB}; }};").followers()[0]
+        leader = self.cluster.leader()
+        table, = pathlib.Path(follower.data_dir).glob("group-0/kv-*.db")
+        with contextlib.closing(sqlite3.connect(table, timeout=e2e.LIMIT_S)) as db:
+            db.execute("BEGIN IMMEDIATE")
+            for _ in range(40):
+                put(leader, os.urandom(8), bytes(MIB // 2))
+            self.see("member_not_serving", f"{follower.name} does not serve linearizable reads", follower)
 
     def test_partitions_with_one_voter(self) -> None:
         _, _, n3 = self.begin(extra=groups.listed("bc"))

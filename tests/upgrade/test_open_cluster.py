@@ -99,7 +99,7 @@ class Check(unittest.TestCase):
 
 @isolation.required
 class Open(rolling.Rolling):
-    release, cluster_version = released.V0_5, "0.4"
+    release = released.V0_5
 
     def upgrade(self, load):
         for node in self.cluster:
@@ -113,7 +113,7 @@ class Open(rolling.Rolling):
                 self.progress(load, f"{node.name} runs {program}")
 
     def test_upgrade_and_rollback_under_load(self):
-        self.run_under_load(self.upgrade, self.cluster_version)
+        self.run_under_load(self.upgrade)
 
 
 if __name__ == "__main__":
