@@ -28,7 +28,8 @@ class Upgrade(unittest.TestCase):
         node.wait_log("log repaired")
         self.assertEqual(node.client.range("k").kvs[0].value, VALUE)
 
-    def test_a_zeroed_page_and_a_flipped_bit(self):
+    def upgrade_with(self, fault):
+        """Upgrades three nodes of 0.2 together, after `fault` has changed the kv.db of one. Returns that node's log."""
         cluster = e2e.Cluster(3, extra="membership = { finish_upgrade_after_s = 0; };")
         self.addCleanup(cluster.close)
         for node in cluster:
@@ -37,27 +38,30 @@ class Upgrade(unittest.TestCase):
         one.client.put("k", VALUE)
         cluster.wait_equal_revision()
 
-        damage.zero(damage.stop(one), "history")
+        damage.stop(one)
         damage.stop(two)
-        damage.flip(damage.stop(three), VALUE)
+        fault(damage.stop(three))
         for node in cluster:
             node.program = e2e.HOLDFASTD
-        one.start()
-        two.start()
-        one.wait_log("replica repaired")  # one fault at a time: two bad copies of three would be a majority
-        three.start()
-        two.wait_log("all rows have checksums")
-        damage.wait_metric(three, "replicas_without_checksums", 0)
+        cluster.start()
+        for node in cluster:
+            damage.wait_metric(node, "replicas_without_checksums", 0)
         cluster.wait_healthy()
         code, out, err = ctl.ctl(cluster.endpoints, "check")
         self.assertEqual(code, 0, out + err)
         damage.wait_metric(three, "repairs_total", 1)
-        self.assertIn("differ from those of a majority", three.log_text())
         for node in cluster:
             node.drop_client()
             self.assertEqual(node.client.range("k").kvs[0].value, VALUE)
             damage.wait_metric(node, "replicas_without_checksums", 0)
         cluster.check_logs()
+        return three.log_text()
+
+    def test_a_zeroed_page(self):
+        self.assertIn("kv.db is damaged", self.upgrade_with(lambda table: damage.zero(table, "history")))
+
+    def test_a_flipped_bit(self):
+        self.assertIn("differ from those of a majority", self.upgrade_with(lambda table: damage.flip(table, VALUE)))
 
     def test_two_members_that_differ_wait_for_an_operator(self):
         cluster = e2e.Cluster(2)
