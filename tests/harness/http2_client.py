@@ -95,10 +95,12 @@ class Connection(io.RawIOBase):
 
     def read_frame(self) -> None:
         head = self.frames.read(9)
-        if len(head) < 9 or head[3] == RST_STREAM:
-            raise ConnectionResetError(f"{self.address} has ended the request")
+        if len(head) < 9:
+            raise ConnectionResetError(f"{self.address} has closed the connection")
         kind, flags, stream = head[3], head[4], int.from_bytes(head[5:])
         content = self.frames.read(int.from_bytes(head[:3]))
+        if kind == RST_STREAM:
+            raise ConnectionResetError(f"{self.address} has reset the request with code {int.from_bytes(content)}")
         if kind == DATA:
             self.unread += content
         elif kind == HEADERS:
@@ -107,7 +109,8 @@ class Connection(io.RawIOBase):
             self.windows[stream] += int.from_bytes(content)
         elif kind == PING and not flags & ACK:
             self.sock.sendall(frame(PING, ACK, 0, content))
-        elif kind == SETTINGS:
+        elif kind == SETTINGS and not flags & ACK:
+            self.sock.sendall(frame(SETTINGS, ACK, 0, b""))  # only then does the server grant its larger window
             for at in range(0, len(content), 6):
                 if content[at:at + 2] == INITIAL_WINDOW_SIZE:
                     self.windows[STREAM] += int.from_bytes(content[at + 2:at + 6]) - FIRST_WINDOW_BYTES
