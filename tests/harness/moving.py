@@ -173,4 +173,6 @@ class MoveTest(unittest.TestCase):
         self.assertEqual(set(got), set(wanted))
         for name in wanted:
             if got[name] != wanted[name]:  # assertEqual would take minutes to describe long values
-                self.fail(f"{name}: got {got[name]!r:.2000}, expected {wanted[name]!r:.2000}")
+                one, other = repr(got[name]), repr(wanted[name])
+                at = max(0, len(os.path.commonprefix([one, other])) - 200)
+                self.fail(f"{name}, from character {at}: got {one[at:at + 2000]}, expected {other[at:at + 2000]}")

@@ -173,43 +173,17 @@ static enum err read_all(struct fetch *f)
     return error == ERR_TOO_LARGE ? read_after_large_revisions(f) : error;
 }
 
-/*
- * Sets f->revision only if the backup is of a cluster with partitions. A backup by holdfast 0.2 lacks the partition
- * map, so the cluster is asked. Such a backup also states a revision that is one too high.
- */
-static enum err find_revision(struct fetch *f)
-{
-    const struct backup_facts *facts = backup_facts(f->backup);
-    const struct cli_answer *answer = &f->side.session.answer;
-    Holdfast__V1__GetPartitionsResponse *map = NULL;
-    if (facts->compact_revision < facts->revision) {
-        return OK;
-    }
-    if (facts->partitions.count > 0) {
-        f->revision = facts->revision;
-    } else if (cli_call(&f->side.session, METHOD_GET_PARTITIONS, NULL, CLI_READ_EXPECTING(""), &map) == CLI_OK) {
-        f->revision = map->version != 0 ? facts->revision - 1 : 0;
-        cli_free(map);
-    } else if (answer->status != GRPC_UNIMPLEMENTED) { /* etcd has no such method, and no partitions */
-        problem_set(f->problem, "the partitions cannot be listed: %s",
-                    answer->status != GRPC_OK ? answer->message : "no answer");
-        return ERR_CLOSED;
-    }
-    return OK;
-}
-
 enum err live_history_add(const struct cli_arguments *arguments, struct backup *backup, struct problem *problem)
 {
-    struct fetch f = {
-        .backup = backup,
-        .side = {.arguments = *arguments, .session.arguments = arguments},
-        .feed = {.arguments = arguments, .cluster_id = backup_facts(backup)->cluster_id, .take = take_event},
-        .progress.what = "reading the history",
-        .problem = problem};
-    enum err error = find_revision(&f);
-    if (error == OK && f.revision != 0) {
-        error = read_all(&f);
-    }
+    const struct backup_facts *facts = backup_facts(backup);
+    bool lacks_history = facts->partitions.count > 0 && facts->compact_revision >= facts->revision;
+    struct fetch f = {.backup = backup,
+                      .revision = facts->revision,
+                      .side = {.arguments = *arguments, .session.arguments = arguments},
+                      .feed = {.arguments = arguments, .cluster_id = facts->cluster_id, .take = take_event},
+                      .progress.what = "reading the history",
+                      .problem = problem};
+    enum err error = lacks_history ? read_all(&f) : OK;
     cli_session_close(&f.side.session);
     if (error == ERR_COMPACTED) {
         problem_set(problem, "the cluster was compacted while its history was read");
