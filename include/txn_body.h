@@ -88,7 +88,7 @@ struct query {
     enum sort_target sort_target;
     union {
         bool keys_only;
-        /* lease ttl: answer with the seconds after which the keys are gone, not with the whole seconds that are left. */
+        /* lease ttl: answer with the seconds after which the keys are gone, not the whole seconds that are left. */
         bool until_gone;
     };
     union {
