@@ -366,7 +366,7 @@ static bool have_spanned(const struct cluster *c, size_t count)
 static void a_taken_group_moves(struct cluster *c)
 {
     begin(c);
-    for (size_t i = 0; i < 6 && !c->failed; i++) {
+    for (size_t i = 0; i < 30 && !c->failed; i++) {
         placements_move(c, 1, 1, 1U << i % 3);
         for (uint64_t end_us = runner_now_us(c->runner) + 3000000; runner_now_us(c->runner) < end_us && !c->failed;) {
             stage_wait(c, have_spanned, c->whole->spanning_answers + 1, 1000, "changes go on during a move");
