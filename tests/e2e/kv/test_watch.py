@@ -4,6 +4,7 @@ Watches of a real cluster of three: the events that a watcher gets at every node
 event once and in order, even if nodes die meanwhile, and a client that does not read does not slow down
 others.
 """
+import functools
 import itertools
 import os
 import shutil
@@ -13,7 +14,7 @@ import unittest
 
 import grpc
 
-from harness import cluster as e2e, rpc, watching
+from harness import acknowledged, cluster as e2e, rpc, watching
 
 ETCDCTL = shutil.which("etcdctl")
 PUT, DELETE = 0, 1
@@ -338,75 +339,35 @@ class Chaos(unittest.TestCase):
         cluster.start()
         cluster.wait_healthy()
         self.cluster = cluster
-        self.stop_writing = threading.Event()
         self.done = threading.Event()
-        self.last_revision = 0
-        self.acknowledged = {}  # revision -> (key, value)
-        self.lock = threading.Lock()
-        self.failures = []
-        first = cluster["n1"].client.put("chaos/first", "0").header.revision
-        writers = [threading.Thread(target=self.guard, args=(self.write, i)) for i in range(self.WRITERS)]
+        self.last_revision = self.reconnects = 0
         self.seen = [[] for _ in range(self.WATCHERS)]
-        watchers = [threading.Thread(target=self.guard, args=(self.watch, i, first))
-                    for i in range(self.WATCHERS)]
-        for thread in writers + watchers:
+        node = cluster["n1"]
+        first = node.client.put("chaos/first", "0").header.revision
+        connect = functools.partial(rpc.Client, timeout_s=2)
+        writers = [acknowledged.Writer(cluster, i, "chaos/", 0, connect, keys=self.KEYS) for i in range(self.WRITERS)]
+        watchers = [threading.Thread(target=self.watch, args=(i, first), daemon=True) for i in range(self.WATCHERS)]
+        for thread in watchers:
             thread.start()
-        for _ in range(self.KILLS):
-            before = self.count()
-            e2e.wait_until(lambda: self.count() > before + 50 or self.failures, "writes go on")
-            victim = cluster.leader()
-            victim.kill9()
-            before = self.count()
-            e2e.wait_until(lambda: self.count() > before + 50 or self.failures, "writes go on without it")
-            victim.start()
-            victim.wait_healthy()
-        self.stop_writing.set()
-        for thread in writers:
-            thread.join(e2e.LIMIT_S)
-        self.last_revision = cluster["n1"].client.put("chaos/last", "0").header.revision
+        with acknowledged.writing(node, *writers) as writer:
+            for _ in range(self.KILLS):
+                writer.wait_for_more(50)
+                victim = cluster.leader()
+                victim.kill9()
+                writer.wait_for_more(50)
+                victim.start()
+                victim.wait_healthy()
+        self.last_revision = node.client.put("chaos/last", "0").header.revision
         self.done.set()
         for thread in watchers:
             thread.join(e2e.LIMIT_S)
             self.assertFalse(thread.is_alive(), "a watcher never saw the end")
-        self.assertEqual(self.failures, [])
+        puts = {(write.header.revision, write.keys[0], write.value) for writer in writers for write in writer.acknowledged}
         for seen in self.seen:
-            revisions = [r for r, _, _ in seen]
-            self.assertEqual(revisions, list(range(first, self.last_revision + 1)))
-            told = {r: (k, v) for r, k, v in seen}
-            for revision, pair in self.acknowledged.items():
-                self.assertEqual(told[revision], pair)
+            self.assertEqual([revision for revision, _, _ in seen], list(range(first, self.last_revision + 1)))
+            self.assertEqual(puts - set(seen), set())
         self.assertEqual(self.seen[0], self.seen[1])
-        e2e.say(f"{len(self.acknowledged)} puts, {self.reconnects} reconnects")
-
-    reconnects = 0
-
-    def count(self):
-        with self.lock:
-            return len(self.acknowledged)
-
-    def guard(self, work, *arguments):
-        try:
-            work(*arguments)
-        except Exception as problem:  # pylint: disable=broad-except
-            self.failures.append(repr(problem))
-
-    def write(self, number):
-        nodes = itertools.cycle(list(self.cluster)[number % 3:] + list(self.cluster)[:number % 3])
-        node = next(nodes)
-        client = rpc.Client(node.client_address)
-        i = 0
-        while not self.stop_writing.is_set():
-            key, value = f"chaos/{number}-{i % self.KEYS}".encode(), str(i).encode()
-            i += 1
-            try:
-                revision = client.put(key, value, timeout_s=2).header.revision
-                with self.lock:
-                    self.acknowledged[revision] = (key, value)
-            except grpc.RpcError:  # perhaps carried out, perhaps not; the watchers agree in any case
-                client.close()
-                node = next(nodes)
-                client = rpc.Client(node.client_address)
-        client.close()
+        e2e.say(f"{len(puts)} puts, {self.reconnects} reconnects")
 
     def watch(self, number, first):
         """As etcd's clients do: after a break, go on behind the last revision seen."""
