@@ -222,16 +222,17 @@ static void compact(struct kv *kv, const struct command *c, struct result *resul
         kv->compact_revision = c->revision;
         kv->revision = MAX(c->revision, kv->revision);
         times_trim(kv);
-        if (result != NULL && (c->flags & COMMAND_PHYSICAL) != 0) {
-            result->physical_revision = c->revision;
-        }
     }
-    if (result != NULL && *refusal == ERR_COMPACTED) {
+    if (result == NULL) {
+        return;
+    }
+    if (*refusal == ERR_COMPACTED) {
         result->compact_revision = compacted;
-        /* With partitions, the leader of group 0 may have passed the client's compaction on before it came here. */
-        if (kv->ranges.map_version != 0 && (c->flags & COMMAND_PHYSICAL) != 0) {
-            result->physical_revision = kv->compact_revision;
-        }
+    }
+    /* With partitions, the leader of group 0 may have passed the client's compaction on before it came here. */
+    bool takes_effect = *refusal == OK || (*refusal == ERR_COMPACTED && kv->ranges.map_version != 0);
+    if (takes_effect && (c->flags & COMMAND_PHYSICAL) != 0) {
+        result->physical_revision = group_transfer_compacted(kv);
     }
 }
 

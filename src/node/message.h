@@ -1068,6 +1068,7 @@ enum client_kind {
     CLIENT_REPLY,
     CLIENT_STATUS,
     CLIENT_BARRIER,
+    CLIENT_APPLIED,
     CLIENT_READ_IS_LONG,
     CLIENT_STATE,
     CLIENT_SNAPSHOT,
@@ -1139,6 +1140,9 @@ struct client_barrier {
     uint32_t group;
     uint64_t request_id;
 };
+
+/* CLIENT_APPLIED carries struct client_barrier, apply -> client: this write was carried out, but its reply comes later.
+ * No CLIENT_BARRIER covers it. */
 
 /* CLIENT_READ_IS_LONG carries struct client_barrier, apply -> client: this read takes long. It has no timeout any more
  * and ends when it is complete or when its client leaves (APPLY_READ_ON with `over`). */

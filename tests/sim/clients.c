@@ -18,6 +18,7 @@ struct slot {
     size_t op; /* in the history */
     enum history_kind kind;
     bool writes;
+    bool is_applied; /* no barrier covers it */
 };
 
 struct sim_client {
@@ -198,6 +199,7 @@ static void ask(struct sim_client *c, struct slot *slot, uint64_t now_us)
     slot->busy = true;
     slot->kind = a.op.kind;
     slot->writes = a.command.size > 0;
+    slot->is_applied = false;
     slot->request_id = a.op.request_id;
     slot->at_us = now_us + draw(c, load->timeout_us_min, load->timeout_us_max);
     a.op.session_floor = c->session_revision;
@@ -276,11 +278,20 @@ static void take_status(struct sim_client *c, const struct node_status *status, 
     slot_idle(c, slot, NULL, now_us);
 }
 
+static void take_applied(struct sim_client *c, const struct client_barrier *applied)
+{
+    for (size_t i = 0; i < CLIENT_SLOTS_MAX; i++) {
+        if (c->slots[i].request_id == applied->request_id) {
+            c->slots[i].is_applied = true;
+        }
+    }
+}
+
 static void take_barrier(struct sim_client *c, const struct client_barrier *barrier, uint64_t now_us)
 {
     for (size_t i = 0; i < CLIENT_SLOTS_MAX; i++) {
         struct slot *slot = &c->slots[i];
-        if (slot->busy && slot->request_id <= barrier->request_id && slot->writes) {
+        if (slot->busy && slot->request_id <= barrier->request_id && slot->writes && !slot->is_applied) {
             history_not(c->s.history, slot->op, runner_exact_us(c->s.runner));
             slot_idle(c, slot, NULL, now_us);
         }
@@ -339,6 +350,9 @@ static void client_handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case CLIENT_STATUS:
         take_status(c, (const struct node_status *)m, now_us);
+        break;
+    case CLIENT_APPLIED:
+        take_applied(c, (const struct client_barrier *)m);
         break;
     case CLIENT_BARRIER:
         take_barrier(c, (const struct client_barrier *)m, now_us);

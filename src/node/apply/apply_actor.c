@@ -226,10 +226,11 @@ static void seal_if_due(struct apply_actor *a, uint64_t now_us)
 
 /* ---- compactions ---------------------------------------------------------------------------------- */
 
-/* Answer the compactions up to this revision. Their revisions only rise, so they are at the front. */
-static void answer_compactions(struct apply_actor *a, int64_t revision)
+/* kv.db is compacted up to this revision. The revisions that wait only rise, so the finished ones are at the front. */
+static void take_compacted(struct apply_actor *a, int64_t revision)
 {
     size_t done = 0;
+    a->compacted_revision = revision;
     while (done < a->compaction_count && a->compactions[done].result->physical_revision <= revision) {
         answer_result(a->links, a->compactions[done].request_id, &a->compactions[done].result, 0);
         done++;
@@ -248,8 +249,12 @@ static void track_backlog(struct apply_actor *a, uint64_t now_us)
     }
 }
 
+/* The wait may outlast the leader, so the client must not take the next barrier for the loss of its request. */
 static void wait_for_compaction(struct apply_actor *a, uint64_t request_id, struct result **result)
 {
+    struct client_barrier *applied = MSG_NEW(struct client_barrier, CLIENT_APPLIED, NULL);
+    applied->request_id = request_id;
+    answer_send(a->links, request_id, &applied->base);
     ARRAY_RESERVE(a->compactions, a->compaction_capacity, a->compaction_count + 1);
     a->compactions[a->compaction_count++] = (struct waiting_compaction){.request_id = request_id, .result = *result};
     *result = NULL;
@@ -470,9 +475,8 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
         }
         watch_sender_flush(&a->watchers, a->kv);
         if (block->barrier_count > 0) {
-            /* A barrier says that requests without an answer were not carried out. So answer first those that wait for
-             * something else: compactions for the deletion of rows, and large deletions. */
-            answer_compactions(a, INT64_MAX);
+            /* A barrier says that requests without an answer were not carried out. So answer first the large
+             * deletions and the refused writes that still wait. */
             work_on_deletions(a, UINT64_MAX);
             refused_writes_end(&a->taken, a->links);
         }
@@ -602,7 +606,6 @@ static void begin_install(struct apply_actor *a, struct install *m)
     }
     a->block_first = a->block_count = a->entry_at = 0;
     MSG_FREE(a->unlogged); /* it is for the old table */
-    answer_compactions(a, INT64_MAX);
     /* Reads that were begun use a revision of the old table, which may be compacted in the new one. */
     reads_hold(&a->reads, ERR_LEADER_CHANGED);
     m->base.kind = FLUSH_INSTALL;
@@ -620,7 +623,7 @@ static void take_installed(struct apply_actor *a, struct install *m)
     a->times_changes = UINT64_MAX;
     reads_go_on(&a->reads);
     a->installed_index = a->flushed_index = a->sealed_index = kv_applied_index(a->kv);
-    a->compacted_revision = m->compacted_revision;
+    take_compacted(a, m->compacted_revision);
     a->overlay_full_logged = false;
     struct raft_index *installed = MSG_NEW(struct raft_index, SNAPSHOT_INSTALL, NULL);
     installed->group = m->group;
@@ -817,8 +820,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         cancel_snapshot(a, (struct snapshot_ack *)m);
         return;
     case APPLY_COMPACTED:
-        a->compacted_revision = ((const struct apply_compacted *)m)->revision;
-        answer_compactions(a, a->compacted_revision);
+        take_compacted(a, ((const struct apply_compacted *)m)->revision);
         break;
     case APPLY_PURGED:
         a->is_purging = false;

@@ -10,7 +10,7 @@
  *       from log: APPLY_LOGGED
  *       from snapshot: APPLY_SCANNED
  *       from watch: APPLY_WATCH
- * Out   to clients: CLIENT_REPLY, CLIENT_STATUS, CLIENT_BARRIER, CLIENT_UNKNOWN, CLIENT_READ_IS_LONG
+ * Out   to clients: CLIENT_REPLY, CLIENT_STATUS, CLIENT_APPLIED, CLIENT_BARRIER, CLIENT_UNKNOWN, CLIENT_READ_IS_LONG
  *       to raft: RAFT_APPLIED, RAFT_MAP, and RAFT_PROPOSE for expired leases and automatic compaction
  *       to flush: FLUSH_BATCH, FLUSH_HOLD, FLUSH_INSTALL, FLUSH_PURGE
  *       to fetch: FETCH_PAGES

@@ -296,6 +296,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         turns_forget_left(&a->turns); /* lost writes get no reply */
         requester_take_barrier(&a->requester, (const struct client_barrier *)m);
         break;
+    case CLIENT_APPLIED:
+        requester_take_applied(&a->requester, (const struct client_barrier *)m);
+        break;
     case CLIENT_READ_IS_LONG:
         requester_take_long_read(&a->requester, (const struct client_barrier *)m);
         break;

@@ -78,6 +78,7 @@ enum multi_kind {
     MULTI_SNAPSHOT_ACK = SNAPSHOT_ACK,
     MULTI_HASHED = CLIENT_SNAPSHOT,
     MULTI_STATE = CLIENT_STATE,
+    MULTI_APPLIED = CLIENT_APPLIED,
     MULTI_BARRIER = CLIENT_BARRIER,
     MULTI_UNKNOWN = CLIENT_UNKNOWN,
     MULTI_RECOVER = CLIENT_RECOVER,
@@ -198,6 +199,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         node_metrics_pass_on(&metrics);
         return;
     }
+    case MULTI_APPLIED:
+        requester_take_applied(&a->requester, (const struct client_barrier *)m);
+        break;
     case MULTI_BARRIER:
     case MULTI_UNKNOWN:
         requester_take_barrier(&a->requester, (const struct client_barrier *)m);

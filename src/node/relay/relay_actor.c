@@ -94,6 +94,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_WATCH:
         relay_server_answer(a, m);
         break;
+    case CLIENT_APPLIED:
+        requester_take_applied(&a->requester, (const struct client_barrier *)m);
+        break;
     case CLIENT_BARRIER:
     case CLIENT_UNKNOWN:
         requester_take_barrier(&a->requester, (const struct client_barrier *)m);

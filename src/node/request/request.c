@@ -17,6 +17,7 @@ uint64_t request_open(struct requester *requester, struct request *request)
     request_forget(requester, request);
     request->id = requester_next_id(requester);
     request->sent = REQUEST_SENT_NOTHING;
+    request->is_applied = false;
     id_map_add(&requester->open, request->id, request);
     return request->id;
 }
@@ -145,6 +146,15 @@ void requester_take_long_read(struct requester *requester, const struct client_b
     }
 }
 
+void requester_take_applied(struct requester *requester, const struct client_barrier *told)
+{
+    struct request *request = requester_find(requester, told->request_id);
+    if (request != NULL) {
+        ASSERT(request->sent == REQUEST_SENT_WRITE);
+        request->is_applied = true;
+    }
+}
+
 void request_fail(struct requester *requester, struct request *request, enum err error)
 {
     struct client_reply reply = {.base = {.kind = CLIENT_REPLY}, .request_id = request->id, .error = error};
@@ -175,8 +185,13 @@ void requester_each(struct requester *requester, request_visit_fn *visit, const 
 static void fail_if_covered(struct requester *requester, struct request *request, const void *context)
 {
     const struct client_barrier *through = context;
-    if (request->sent == REQUEST_SENT_WRITE && request->group == through->group && request->id <= through->request_id) {
-        request_fail(requester, request, through->base.kind == CLIENT_BARRIER ? ERR_LEADER_CHANGED : ERR_TIMEOUT);
+    if (request->sent != REQUEST_SENT_WRITE || request->group != through->group || request->id > through->request_id) {
+        return;
+    }
+    if (through->base.kind == CLIENT_UNKNOWN) {
+        request_fail(requester, request, ERR_TIMEOUT);
+    } else if (!request->is_applied) {
+        request_fail(requester, request, ERR_LEADER_CHANGED);
     }
 }
 

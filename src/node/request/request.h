@@ -59,6 +59,7 @@ struct request {
     uint64_t id; /* 0: it is not under way */
     uint32_t group;
     enum request_sent sent;
+    bool is_applied;      /* the write was carried out, so it cannot be lost */
     uint64_t read_id;     /* the id under which `reader` keeps a read that is long or has further parts; 0: none */
     struct actor *reader; /* an apply actor, or the actor that stands in for it */
 };
@@ -126,6 +127,8 @@ struct request *requester_find(const struct requester *requester, uint64_t id);
 void requester_take_reply(struct requester *requester, struct client_reply *reply);
 /* Handles CLIENT_READ_IS_LONG: calls ops->is_long of the request that it names. */
 void requester_take_long_read(struct requester *requester, const struct client_barrier *told);
+/* Handles CLIENT_APPLIED. */
+void requester_take_applied(struct requester *requester, const struct client_barrier *told);
 /* The writes that the message covers get ERR_LEADER_CHANGED for CLIENT_BARRIER, and ERR_TIMEOUT for CLIENT_UNKNOWN. */
 void requester_take_barrier(struct requester *requester, const struct client_barrier *through);
 /* Calls the request's function as if the group had refused it with this error. */

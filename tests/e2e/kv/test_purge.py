@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compacted keys and values, and old password hashes, are in no snapshot. After defrag they are in no kv.db either."""
+import contextlib
 import json
 import pathlib
 import re
+import sqlite3
 import unittest
 
 from harness import acknowledged, cluster as e2e, groups
+from harness.kv_calls import call
 from harness.users import User, refusal
 
 SIZES = (30, 500, 2100, 4300, 7000, 8500, 30000)
@@ -82,6 +85,23 @@ class Purge(unittest.TestCase):
         self.ctl("hash")
         self.ctl("check")
         self.assertEqual(self.client.prefix("a/", count_only=True).count, 281)
+
+    def move_leader(self):
+        target = self.cluster.followers()[-1].client.status().header.member_id
+        return call(self.cluster.leader().client, "Maintenance/MoveLeader", targetID=target)
+
+    def test_a_leader_change_does_not_end_a_physical_compaction(self):
+        """The lock on kv.db keeps the rows there, so the only true response is a timeout."""
+        node = self.cluster.followers()[0]
+        old, new = [node.client.put("a", value).header.revision for value in ("old", "new")]
+        client = self.enterContext(User(node.client_address))
+        with contextlib.closing(sqlite3.connect(f"{node.data_dir}/group-0/kv.db", timeout=e2e.LIMIT_S)) as db:
+            db.execute("BEGIN IMMEDIATE")
+            request = client.rpc.CompactionRequest(revision=new, physical=True)
+            compaction = client.begin("/etcdserverpb.KV/Compact", request, client.rpc.CompactionResponse)
+            e2e.wait_until(lambda: "compacted" in (refusal(client.range, "a", revision=old) or ""), "the compaction is applied")
+            e2e.wait_until(self.move_leader, "another node leads")
+            self.assertIn("request timed out", refusal(compaction.result) or "success")
 
     def test_defrag_names_a_member_that_it_cannot_reach(self):
         self.cluster["n3"].terminate()

@@ -133,7 +133,13 @@ static void a_compaction_waits_so_that_no_deletion_is_lost(void)
     uint64_t copied = begin_copy();
     CU_ASSERT_EQUAL(apply(&one, fixture_delete_command("n", ""), NULL), OK);
     int64_t compacted = ++revision;
-    CU_ASSERT_EQUAL(apply(&one, (struct command){.op = COMMAND_COMPACT, .revision = compacted}, NULL), OK);
+    const struct command compact = {.op = COMMAND_COMPACT, .flags = COMMAND_PHYSICAL, .revision = compacted};
+    for (int attempt = 0; attempt < 2; attempt++) { /* the client waits, too, also if its request comes second */
+        struct result *result = fixture_apply_at(&one, &compact, ++revision);
+        CU_ASSERT_EQUAL(result->error, attempt == 0 ? OK : ERR_COMPACTED);
+        CU_ASSERT_EQUAL(result->physical_revision, compacted);
+        result_free(&result);
+    }
     CU_ASSERT_EQUAL(step(&one, TRANSFER_GIVE), OK);
     CU_ASSERT_EQUAL(step(&zero, TRANSFER_ADOPT), OK); /* too early, so without effect */
     restart(&zero);

@@ -8,6 +8,7 @@
 #include "../harness_runner.h"
 #include "kv/state.h"
 #include "node/apply/apply_actor.h"
+#include "node/install.h"
 #include "node/node.h"
 
 #include "../../store/store_test.h"
@@ -262,8 +263,24 @@ static void apply_compaction(struct fixture *f, uint64_t index, int64_t revision
     ACTOR_SEND(f->apply, m);
 }
 
-/* A physical compaction is answered when kv.db is that far; or before a barrier, which would else tell the
- * client that it was not carried out. */
+static void expect_told(struct fixture *f, uint32_t kind, uint64_t number)
+{
+    struct msg *m = harness_take(f->actors.clients[0]);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(m);
+    CU_ASSERT_EQUAL_FATAL(m->kind, kind);
+    CU_ASSERT_EQUAL(((struct client_barrier *)m)->request_id, REQUEST_ID(0, number));
+    msg_free_base(&m);
+}
+
+static void tell_compacted(struct fixture *f, int64_t revision)
+{
+    struct apply_compacted *told = MSG_NEW(struct apply_compacted, APPLY_COMPACTED, NULL);
+    told->revision = revision;
+    ACTOR_SEND(f->apply, told);
+    harness_round(f->apply, 2 * SECOND_US);
+}
+
+/* A physical compaction is answered only when kv.db is that far, even if the leader changes or a snapshot arrives. */
 static void physical_compactions_wait(void)
 {
     struct fixture f;
@@ -271,16 +288,30 @@ static void physical_compactions_wait(void)
     apply_puts(&f, 1, 9);
     apply_compaction(&f, 10, 5, false);
     apply_compaction(&f, 11, 7, false);
-    harness_round(f.apply, 2 * SECOND_US);
-    CU_ASSERT_EQUAL(answers(&f), 0);
-    struct apply_compacted *told = MSG_NEW(struct apply_compacted, APPLY_COMPACTED, NULL);
-    told->revision = 6;
-    ACTOR_SEND(f.apply, told);
-    harness_round(f.apply, 2 * SECOND_US);
-    CU_ASSERT_EQUAL(answers(&f), 1);
     apply_compaction(&f, 12, 8, true);
     harness_round(f.apply, 2 * SECOND_US);
-    CU_ASSERT_EQUAL(answers(&f), 2);
+    for (uint64_t number = 10; number <= 12; number++) {
+        expect_told(&f, CLIENT_APPLIED, number);
+    }
+    expect_told(&f, CLIENT_BARRIER, 12);
+    CU_ASSERT_EQUAL(answers(&f), 0);
+    tell_compacted(&f, 6);
+    CU_ASSERT_EQUAL(answers(&f), 1);
+
+    struct install *install = MSG_NEW(struct install, APPLY_INSTALL, release_install);
+    ACTOR_SEND(f.apply, install);
+    harness_round(f.apply, 2 * SECOND_US);
+    CU_ASSERT_EQUAL(answers(&f), 0);
+    struct problem problem = {""};
+    install = MSG_NEW(struct install, APPLY_INSTALLED, release_install);
+    install->meta = (struct kv_meta){.applied_index = 20, .applied_term = 1, .revision = 10, .compact_revision = 8};
+    install->compacted_revision = 7;
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(f.folder, 0, 0, &install->reader, &problem), OK);
+    ACTOR_SEND(f.apply, install);
+    harness_round(f.apply, 2 * SECOND_US);
+    CU_ASSERT_EQUAL(answers(&f), 1);
+    tell_compacted(&f, 8);
+    CU_ASSERT_EQUAL(answers(&f), 1);
     tear_down(&f);
 }
 

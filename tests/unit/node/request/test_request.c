@@ -152,6 +152,22 @@ static void a_barrier_covers_only_writes_of_its_group_up_to_its_id(void)
     end();
 }
 
+static void no_barrier_covers_a_write_that_was_applied(void)
+{
+    struct request request = {0};
+    begin();
+    propose(&request, 1);
+    requester_take_applied(&w.requester, &(struct client_barrier){.request_id = request.id});
+    barrier(CLIENT_BARRIER, 1, request.id);
+    CU_ASSERT_EQUAL(w.replies, 0);
+    barrier(CLIENT_UNKNOWN, 1, request.id); /* the replica has ended, so no reply will come */
+    CU_ASSERT_TRUE(w.replies == 1 && w.verdict == VERDICT_UNKNOWN);
+    propose(&request, 1);
+    barrier(CLIENT_BARRIER, 1, request.id);
+    CU_ASSERT_TRUE(w.replies == 2 && w.verdict == VERDICT_LOST);
+    end();
+}
+
 static void an_owner_may_forget_other_lost_writes(void)
 {
     struct request both[2] = {{0}};
@@ -280,6 +296,7 @@ static void a_gather_ends_with_the_last_reply_or_the_first_error(void)
 }
 
 SUITE("requests to groups", TEST(routes_lead_to_group_0_until_there_is_a_map),
-      TEST(a_barrier_covers_only_writes_of_its_group_up_to_its_id), TEST(an_owner_may_forget_other_lost_writes),
-      TEST(moved_keys_differ_from_a_replica_that_has_left), TEST(no_read_in_parts_stays_in_its_group),
-      TEST(a_kept_request_always_gets_a_reply), TEST(a_gather_ends_with_the_last_reply_or_the_first_error))
+      TEST(a_barrier_covers_only_writes_of_its_group_up_to_its_id), TEST(no_barrier_covers_a_write_that_was_applied),
+      TEST(an_owner_may_forget_other_lost_writes), TEST(moved_keys_differ_from_a_replica_that_has_left),
+      TEST(no_read_in_parts_stays_in_its_group), TEST(a_kept_request_always_gets_a_reply),
+      TEST(a_gather_ends_with_the_last_reply_or_the_first_error))
