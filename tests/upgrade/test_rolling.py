@@ -6,6 +6,8 @@ nodes.
 """
 from __future__ import annotations
 
+import json
+
 from harness import released
 import rolling
 
@@ -26,6 +28,11 @@ class From0_5(rolling.Rolling):
                     e2e.wait_until(lambda: e2e.run([program, "-e", node.client_address, *words])[0] <=
                                    (DOCTOR_FOUND_SOMETHING if words == ["doctor"] else 0), f"{program} {words} works at {node.name}")
 
+    def defrag_names_the_old_members(self) -> None:
+        code, out, _ = e2e.run([e2e.HOLDFASTCTL, "-e", self.cluster.endpoints, "-o", "json", "defrag"])
+        refused = f"holdfast {self.release.version} cannot erase deleted data; upgrade it to 0.6"
+        self.assertEqual((code, [member["result"] for member in json.loads(out)["members"]]), (1, ["done", refused, refused]))
+
     def upgrade(self, load: Load) -> None:
         n1, n2, n3 = self.cluster
         old_version = "0.4"
@@ -39,6 +46,7 @@ class From0_5(rolling.Rolling):
                          [released.TODAYS_VERSION, self.release.version, self.release.version])
         self.waits_for("older version")
         self.both_commands_work()
+        self.defrag_names_the_old_members()
         self.exchange(n2, e2e.HOLDFASTD)
         clone = clones.clone_of(self, n3)
         clones.start_and_see_rejected(clone, n3)
