@@ -7,7 +7,9 @@ import sqlite3
 import contents
 import rolling
 
-from harness import cluster as e2e, released
+from harness import cluster as e2e, ctl, released
+
+DOCTOR_CRITICAL = 2
 
 
 def formats(node):
@@ -27,6 +29,18 @@ class From0_3(rolling.Rolling):
     def version_becomes_0_4(self):
         e2e.wait_until(lambda: self.status()["upgrade"]["release"] == "0.4", "the cluster version is that of 0.5")
 
+    def tools_say_so(self):
+        if self.release in (released.V0_1, released.V0_2):
+            return  # they do not respond to doctor
+
+        def doctor_names_n1():
+            code, out, _ = ctl.ctl(self.cluster.endpoints, "doctor")
+            self.assertIn(f"n1 runs holdfast {self.announced}, which is too old to run beside {released.TODAYS_VERSION}", out)
+            return code == DOCTOR_CRITICAL
+
+        e2e.wait_until(doctor_names_n1, "doctor reports the versions, once n3 accepts clients", every_s=0.2)
+        self.assertIn("survives no failure: 2 of 3 voters are up", ctl.ctl(self.cluster.endpoints, "status")[1])
+
     def test_a_node_that_meets_it_changes_nothing(self):
         def upgrade(load):
             n3 = self.cluster["n3"]
@@ -39,6 +53,7 @@ class From0_3(rolling.Rolling):
                 n3.wait_log(f"node '{name}' runs holdfast {self.announced}, which is too old")
             self.cluster["n1"].wait_log("upgrade all nodes to 0.5 first, or stop all nodes and upgrade them together")
             self.assertFalse(n3.healthy())
+            self.tools_say_so()
             self.exchange(n3, self.old)
             self.assertEqual(formats(n3), before)
             self.progress(load, "n3 is back")

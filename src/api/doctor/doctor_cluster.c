@@ -4,6 +4,7 @@
 #include "doctor_internal.h"
 
 #include "damage.h"
+#include "feature.h"
 #include "margin.h"
 
 #include <string.h>
@@ -254,20 +255,41 @@ static void check_survival(struct doctor *d, const char *risk)
     }
 }
 
+/* The cluster knows only the versions of connected members, so the member's own response counts too. "": unknown. */
+static const char *version_of(const struct doctor_member *m)
+{
+    return m->facts != NULL ? m->facts->cluster->version : m->seen->version;
+}
+
+static void check_version(struct doctor *d, const struct doctor_member *m, const char *newest)
+{
+    const char *version = version_of(m);
+    if (version[0] == '\0' || strcmp(version, newest) == 0) {
+        return;
+    }
+    bool is_newest_past_oldest = strverscmp(newest, RELEASE_OLDEST) > 0 && strstr(newest, RELEASE_OLDEST ".") != newest;
+    if (is_newest_past_oldest && strverscmp(version, RELEASE_OLDEST) < 0) {
+        doctor_report(d, "upgrade_unfinished", CRITICAL, m,
+                      "Roll the newer nodes back to " RELEASE_OLDEST " and upgrade all others to that release first, "
+                      "or stop all nodes and upgrade them together.",
+                      "%s runs holdfast %s, which is too old to run beside %s.", m->name, version, newest);
+    } else {
+        doctor_report(d, "upgrade_unfinished", WARNING, m, "Finish the rolling upgrade, one node at a time.",
+                      "%s runs holdfast %s, while others run %s.", m->name, version, newest);
+    }
+}
+
 static void check_upgrade(struct doctor *d)
 {
     const Holdfast__V1__Upgrade *upgrade = d->cluster->upgrade;
     const char *newest = "";
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
-        if (strverscmp(m->seen->version, newest) > 0) {
-            newest = m->seen->version;
+        if (strverscmp(version_of(m), newest) > 0) {
+            newest = version_of(m);
         }
     }
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
-        if (m->seen->version[0] != '\0' && strcmp(m->seen->version, newest) != 0) {
-            doctor_report(d, "upgrade_unfinished", WARNING, m, "Finish the rolling upgrade, one node at a time.",
-                          "%s runs holdfast %s, while others run %s.", m->name, m->seen->version, newest);
-        }
+        check_version(d, m, newest);
     }
     if (upgrade != NULL && strverscmp(upgrade->possible_release, upgrade->release) > 0) {
         doctor_report(d, "upgrade_unfinished", NOTE, NULL,

@@ -170,17 +170,23 @@ static const struct member_status *best_informed(const struct status *s)
 
 /* ---- how many failures the cluster survives ------------------------------------------------------------------ */
 
-/* The group that survives the fewest failures. A voter works if it has answered this command. */
+/* The group that survives the fewest failures. */
 struct weakest {
     struct margin margin;
     char partition[PARTITION_NAME_MAX + 1]; /* "": these are the voters of the cluster */
 };
 
-static bool answers(const struct status *s, const char *name)
+/* A member without a leader may be cut off from the others, even if it responds to this command. */
+static bool works(const struct member_status *of)
+{
+    return of->status != NULL && of->status->leader != 0;
+}
+
+static bool works_by_name(const struct status *s, const char *name)
 {
     for (size_t i = 0; i < s->members->n_members; i++) {
         if (strcmp(s->all[i].member->name, name) == 0) {
-            return s->all[i].status != NULL;
+            return works(&s->all[i]);
         }
     }
     return false;
@@ -208,7 +214,7 @@ static void look_at_partitions(const struct status *s, const struct member_statu
         const Holdfast__V1__Partition *p = response->partitions[i];
         struct margin margin = {0};
         for (size_t k = 0; k < p->n_voting; k++) {
-            margin_add_voter(&margin, answers(s, p->voting[k]));
+            margin_add_voter(&margin, works_by_name(s, p->voting[k]));
         }
         if (margin.voters > 0 && margin_failures(margin) < margin_failures(weakest->margin)) {
             weakest->margin = margin;
@@ -225,7 +231,7 @@ static void print_margin(const struct status *s, const struct member_status *inf
     size_t spare_count = 0; /* a learner that does not respond may be catching up, and cannot vote yet */
     for (size_t i = 0; i < s->members->n_members; i++) {
         if (!s->all[i].member->islearner) {
-            margin_add_voter(&w.margin, s->all[i].status != NULL);
+            margin_add_voter(&w.margin, works(&s->all[i]));
         } else if (s->all[i].status != NULL) {
             spare_count++;
         }
@@ -237,7 +243,7 @@ static void print_margin(const struct status *s, const struct member_status *inf
     }
     int failures = margin_failures(w.margin);
     if (!margin_survives_a_failure(w.margin)) {
-        fprintf(json ? stderr : stdout, "warning: %s%s survives no failure: %zu of %zu voters answer%s\n",
+        fprintf(json ? stderr : stdout, "warning: %s%s survives no failure: %zu of %zu voters are up%s\n",
                 w.partition[0] != '\0' ? "partition " : "the cluster", w.partition, w.margin.working, w.margin.voters,
                 advice);
     } else if (!json) {

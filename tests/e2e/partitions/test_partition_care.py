@@ -193,7 +193,7 @@ class Care(unittest.TestCase):
         one.write_config([one])
         one.start()
         one.wait_healthy()
-        self.assertIn("warning: the cluster survives no failure: 1 of 1 voters answer", self.command(one, "status"))
+        self.assertIn("warning: the cluster survives no failure: 1 of 1 voters are up", self.command(one, "status"))
         self.assertEqual(one.terminate(), 0)
         one.write_config()
         cluster.start()
@@ -218,7 +218,7 @@ class Care(unittest.TestCase):
         def wait_for_advice(text):
             e2e.wait_until(lambda: text in ctl.ctl(one.client_address, "status")[1], f"status says: {text}", every_s=0.1)
 
-        wait_for_advice("1 of 1 voters answer; wait for the autopilot")
+        wait_for_advice("1 of 1 voters are up; wait for the autopilot")
         self.command(one, "cluster", "pause")
         wait_for_advice("'holdfastctl cluster resume' lets")
         self.command(one, "cluster", "scale", "1")
