@@ -82,7 +82,7 @@ void duty_status_changed(struct cluster_duties *d, const struct raft_status *sta
 {
     const struct raft_status seen = *d->replica.seen, *before = &seen;
     raft_status_changed(d->replica.actor, status);
-    if (before->id != 0 && status->feature_level > before->feature_level) {
+    if (before->commit_index != 0 && status->feature_level > before->feature_level) {
         const char *release = feature_level_release(status->feature_level);
         log_event(LOG_NOTICE, "cluster version raised",
                   "to=%s reason=\"every member runs holdfast %s or later\" consequence=\"no member can go back to "

@@ -30,6 +30,8 @@ class Formats(unittest.TestCase):
         self.founder.client.put("k", "v")
         self.wanted = format_of(f"{self.founder.data_dir}/raft.db")
         self.assertGreaterEqual(self.wanted, 5)
+        for node in self.cluster.running():
+            self.assertNotIn("cluster version raised", node.log_text())
 
     def check(self, node):
         node.wait_healthy()
