@@ -166,7 +166,7 @@ void backups_note_cluster(struct kv *kv, const struct configuration *configurati
 {
     uint64_t cluster_id = configuration->cluster_id;
     bool recovered = cluster_id != kv->backups.cluster_id && cluster_id != 0 && kv->backups.cluster_id != 0;
-    /* Below FEATURE_LEVEL_0_4, a member with holdfast 0.3 may apply the same entry, and must get the same rows. */
+    /* An entry from below FEATURE_LEVEL_0_4 must give the same rows on replay as it did in holdfast 0.3. */
     if (recovered && kv->feature_level >= FEATURE_LEVEL_0_4) {
         write_origin(kv, cluster_id);
     }

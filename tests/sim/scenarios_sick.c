@@ -336,9 +336,8 @@ static void play_fault(struct cluster *c, enum fault fault)
     }
     stage_pass(c, NOTICE_MS);
     expect_as_calm(c, &calm);
-    /* Two disks of the new version cannot outvote the third, so with 0.3 a slow one goes unnoticed. */
     bool is_slow_disk = fault == DISK_LEADER || fault == DISK_FOLLOWER;
-    if (!c->failed && !(is_slow_disk && c->versions.on)) {
+    if (!c->failed) {
         stage_expect(c, is_aside(c, sick) && !leads_any(c, sick), "the sick node has stepped aside, and leads nothing");
         stage_expect(c, aside_count(c) == 1, "no other node has stepped aside");
         stage_expect(c, sends_away(c, sick) != is_slow_disk, "only a node with a slow disk keeps its clients");

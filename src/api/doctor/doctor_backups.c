@@ -80,8 +80,6 @@ static void check_verifications(struct doctor *d, const Holdfast__V1__Backup *b,
     const char *advice = lacks_key ? elsewhere : verify;
     if (b->verification_failed) {
         doctor_report(d, "backup_unverified", WARNING, NULL, advice, "The last test restore of the archive failed.");
-    } else if (b->unverified_ms == 0 && b->verified_ago_ms == 0) { /* holdfast 0.3 does not tell since when */
-        doctor_report(d, "backup_unverified", WARNING, NULL, advice, "No restore of the archive is known to work.");
     } else if (unverified_s > limit_s) {
         doctor_report(d, "backup_unverified", WARNING, NULL, advice,
                       "No restore of the archive is known to have worked in the last %s.",

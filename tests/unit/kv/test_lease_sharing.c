@@ -136,7 +136,7 @@ static void only_its_expiry_ends_or_moves_it(void)
     fixture_end(&f);
 }
 
-/* A member with holdfast 0.3 applies the same entries. */
+/* Entries of holdfast 0.3 keep their meaning on replay. */
 static void below_its_feature_level_the_id_means_nothing(void)
 {
     struct fixture f;

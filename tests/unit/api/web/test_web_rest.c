@@ -175,7 +175,7 @@ static void writes_become_transactions(void)
     struct buffer body = {0};
     struct txn_body *tree = NULL;
     CU_ASSERT_EQUAL_FATAL(parse_with("PUT", "k", "lease=9", "\"5\"", "*", &r), 0);
-    CU_ASSERT_EQUAL(rest_write_command(&r, view_of_text("value"), &body).flags, 0); /* holdfast 0.3 can read it */
+    CU_ASSERT_EQUAL(rest_write_command(&r, view_of_text("value"), &body).flags, 0);
     CU_ASSERT_EQUAL_FATAL(txn_body_decode(view_of(body.data, body.size), &tree), OK);
     CU_ASSERT_EQUAL(tree->compare_count, 2);
     CU_ASSERT_EQUAL(tree->compares[0].target, TXN_MOD);

@@ -581,7 +581,7 @@ static bool answers_read_at_once(size_t voters, bool may_vote)
 static void trap_3_a_read_leaves_out_a_write_only_with_a_quorum(void)
 {
     CU_ASSERT_TRUE(answers_read_at_once(3, true));
-    CU_ASSERT_FALSE(answers_read_at_once(3, false)); /* its log is corrupt, or it runs holdfast 0.4 */
+    CU_ASSERT_FALSE(answers_read_at_once(3, false)); /* its log is corrupt */
     CU_ASSERT_FALSE(answers_read_at_once(5, true));
 }
 

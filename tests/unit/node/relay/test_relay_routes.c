@@ -226,7 +226,7 @@ static void ask_for_export(uint32_t group)
     (void)server_after_round();
 }
 
-/* ERR_MOVED would be taken for the answer of holdfast 0.4, and the backup would fall back to a range read. */
+/* holdfast 0.5 would take ERR_MOVED to mean that no node can export, and fall back to a range read. */
 static void an_export_of_a_merged_group_can_be_retried(void)
 {
     begin(4);
