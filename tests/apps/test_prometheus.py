@@ -90,7 +90,7 @@ class Alerts(conditions.Conditions):
     def check_alerts(self, names, node):
         self.assertEqual(len(self.server.query("last_over_time(etcd_server_has_leader[1h])")), len(self.cluster.nodes) + 2)
         alerts = conditions.alerts()
-        firing = [labels for labels in self.server.firing() if alerts[labels["alertname"]] not in self.ignored]
+        firing = [labels for labels in self.server.firing() if alerts[labels["alertname"]] not in self.ignored - names]
         self.assertEqual({alerts[labels["alertname"]] for labels in firing}, names & set(alerts.values()))
         for labels in firing:
             self.assertEqual(labels["cluster_name"], self.cluster.name)
