@@ -182,7 +182,7 @@ mode_manual() {
     check "three members vote" prints '; 3 voters now' inside desk holdfastctl cluster status
     check "the operator writes" inside desk holdfastctl put greeting hello
     check "a client without a certificate is refused" not inside desk holdfastctl -e "https://${address[host1]}:2379" get greeting
-    check "a node finds itself and its CA, but is no user yet" prints 'permission denied' inside host2 holdfastctl get greeting
+    check "a node finds itself and its CA, and is a user" prints '^hello$' inside host2 holdfastctl get greeting
     for name in "${hosts[@]}"; do
         check "$name has the one file" cmp "$WORK/desk/root/prod/holdfast.conf" "$WORK/$name/etc/holdfast/holdfast.conf"
     done
