@@ -85,6 +85,7 @@ static enum err push_children(struct table_leaves *t, const struct tree_page *pa
     if (t->page.is_leaf || t->child_count > t->page_count) {
         return ERR_MALFORMED;
     }
+    ASSERT(t->ids != NULL || parent->ids_end == 0);
     struct tree_page child = {.depth = parent->depth + 1, .ids_end = parent->ids_at};
     for (size_t i = 0; i <= t->page.cell_count; i++) {
         struct btree_cell cell = {.child = t->page.right_child, .row_id = UINT64_MAX};
