@@ -151,6 +151,7 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
     X(ERR_DECIDED, "the change over several groups was decided before") /* lint-allow */  \
     X(ERR_LEASE_UNKNOWN_HERE, "this group does not know the lease yet")                   \
     X(ERR_LEASE_ELSEWHERE, "the lease has keys in other groups")                          \
+    X(ERR_PARTITION_DOWN, "the partition is unavailable; the request was not executed")   \
     X(ERR_LEASE_SHARED, "the lease is shared by keys with a TTL")                         \
     X(ERR_NOT_A_NUMBER, "the value is no whole number")                                   \
     X(ERR_NUMBER_OVERFLOW, "the sum does not fit into 64 bits")                           \

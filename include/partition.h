@@ -52,6 +52,8 @@ struct partition {
      * others. */
     enum partition_origin origin;
     struct bytes first_from, first_to; /* only with PARTITION_BEGAN_OTHERWISE */
+    /* Not 0: the group began empty, and serves no keys until they are loaded from a backup as of this revision. */
+    int64_t awaited_revision;
 };
 
 /* The phases of a split or merge, in their order (transfer.h). */
@@ -84,6 +86,8 @@ struct partition_map {
     size_t capacity;
     struct partition *items; /* in the order of the keys */
     struct partition_transfer transfer;
+    /* Not 0 while groups are being recovered after a quorum loss: the version with which the latest attempt began. */
+    uint64_t recovery_id;
 };
 
 /* Appends a copy of the partition. The caller keeps the order of the keys; partition_map_check finds mistakes. */

@@ -7,7 +7,7 @@
  * before. So a decoded map cannot have gaps or overlaps. Each partition ends with its origin u8 and its first bounds.
  * The transfer follows: phase u8, and unless that is 0: id u64, source u32, target u32, from, to, rows u64, bytes u64,
  * u8 whether there is a spare partition, and that partition. In format 2 each partition ends with u8 whether it is
- * automatic. In format 3 its first level follows, as u8.
+ * automatic. In format 3 its first level u8 and its awaited revision u64 follow, and the map ends with its recovery id u64.
  */
 #include "partition.h"
 #include "feature.h"
@@ -42,7 +42,8 @@ void partition_map_add(struct partition_map *m, const struct partition *p)
 
 void partition_map_copy(const struct partition_map *from, struct partition_map *to)
 {
-    *to = (struct partition_map){.version = from->version, .next_group = from->next_group};
+    *to = (struct partition_map){
+        .version = from->version, .next_group = from->next_group, .recovery_id = from->recovery_id};
     for (size_t i = 0; i < from->count; i++) {
         partition_map_add(to, &from->items[i]);
     }
@@ -347,11 +348,11 @@ _Static_assert(FORMAT_0_6 == PARTITION_MAP_FORMAT, "format_of knows the newest f
 /* A map has only one encoding, so its first byte says which members can read it. */
 static uint8_t format_of(const struct partition_map *m)
 {
-    bool has_levels = m->transfer.has_spare && m->transfer.spare.first_level != 0;
+    bool is_newest = m->recovery_id != 0 || (m->transfer.has_spare && m->transfer.spare.first_level != 0);
     for (size_t i = 0; i < m->count; i++) {
-        has_levels = has_levels || m->items[i].first_level != 0;
+        is_newest = is_newest || m->items[i].first_level != 0 || m->items[i].awaited_revision != 0;
     }
-    if (has_levels) {
+    if (is_newest) {
         return FORMAT_0_6;
     }
     bool is_plain = partition_map_of_group(m, GROUP_DEFAULT) != NULL && !partition_map_leaves_group_0(m) &&
@@ -381,6 +382,7 @@ static void write_partition(const struct partition *p, uint8_t format, struct bu
     }
     if (format >= FORMAT_0_6) {
         buffer_u8(out, p->first_level);
+        buffer_u64(out, (uint64_t)p->awaited_revision);
     }
 }
 
@@ -417,6 +419,9 @@ void partition_map_encode(const struct partition_map *m, struct buffer *out)
         write_partition(&m->items[i], format, out);
     }
     write_transfer(&m->transfer, format, out);
+    if (format >= FORMAT_0_6) {
+        buffer_u64(out, m->recovery_id);
+    }
 }
 
 static uint8_t read_choice(struct reader *in, uint8_t last)
@@ -458,6 +463,7 @@ static void read_partition(struct reader *in, uint8_t format, struct partition *
     out->first_to = bytes_copy(reader_view(in));
     out->automatic = format > FORMAT_0_2 && read_choice(in, 1) == 1;
     out->first_level = format >= FORMAT_0_6 ? read_choice(in, FEATURE_LEVEL_NEWEST) : 0;
+    out->awaited_revision = format >= FORMAT_0_6 ? (int64_t)reader_u64(in) : 0;
 }
 
 static void read_transfer(struct reader *in, uint8_t format, struct partition_transfer *out)
@@ -500,6 +506,7 @@ enum err partition_map_decode(struct view encoded, struct partition_map *out)
         partition_free(&p);
     }
     read_transfer(&in, format, &m.transfer);
+    m.recovery_id = format >= FORMAT_0_6 ? reader_u64(&in) : 0;
     char problem[PARTITION_PROBLEM_MAX];
     enum err error = in.failed ? ERR_TRUNCATED : OK;
     if (error == OK &&

@@ -104,6 +104,9 @@ struct rpc_error rpc_error_of(enum err error)
         return (struct rpc_error){CODE_UNAVAILABLE, "etcdserver: leader changed"};
     case ERR_TOO_FAR_BEHIND: /* etcd has no such answer; the code makes clients try another node */
         return (struct rpc_error){CODE_UNAVAILABLE, far_behind};
+    case ERR_PARTITION_DOWN:
+        return (struct rpc_error){CODE_UNAVAILABLE,
+                                  "holdfast: the partition is unavailable; the request was not executed"};
     case ERR_TIMEOUT:
         return (struct rpc_error){CODE_UNAVAILABLE, "etcdserver: request timed out"};
     /* An answer in parts has no such limit, but that of a transaction or one sorted by value cannot be sent in
