@@ -221,16 +221,17 @@ static enum err text_of(struct backup *b, const char *sql, char *out, size_t out
 
 /*
  * Reads the partitions that a restore creates. holdfast 0.2 restores such a file without partitions, and leaves the
- * saved map in the table. So a saved map counts only if the file's revision is still that of the backup, which the row
- * KV_EVENTS_FROM_ROW tells.
+ * saved map in the table, beside the row KV_EVENTS_FROM_ROW. So in a file with that row, a saved map counts only if the
+ * revision is still that of the backup. A snapshot with history has no such row.
  */
 static enum err read_partitions(struct backup *b)
 {
     sqlite3_stmt *s = NULL;
     int rc = first_row(
         b,
-        "SELECT m.value FROM system m, system e, meta WHERE m.name = CAST('" KV_SAVED_MAP_ROW "' AS BLOB)"
-        " AND e.name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB) AND CAST(e.value AS INTEGER) = meta.revision + 1",
+        "SELECT value FROM system WHERE name = CAST('" KV_SAVED_MAP_ROW "' AS BLOB) AND NOT EXISTS("
+        "SELECT 1 FROM system e, meta WHERE e.name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"
+        " AND CAST(e.value AS INTEGER) <> meta.revision + 1)",
         &s);
     enum err error = error_of(rc);
     if (rc == SQLITE_ROW && partition_map_decode(db_column_view(s, 0), &b->facts.partitions) != OK) {

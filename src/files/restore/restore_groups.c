@@ -206,7 +206,7 @@ static int target_prepare(struct target *t, const char *table, int columns)
 static int target_insert(const struct target *t, sqlite3_stmt *row)
 {
     int rc = SQLITE_OK;
-    for (int i = 0; rc == SQLITE_OK && i < sqlite3_column_count(row); i++) {
+    for (int i = 0; rc == SQLITE_OK && i < sqlite3_bind_parameter_count(t->insert); i++) {
         rc = sqlite3_bind_value(t->insert, i + 1, sqlite3_column_value(row, i));
     }
     if (rc != SQLITE_OK) {
@@ -218,19 +218,20 @@ static int target_insert(const struct target *t, sqlite3_stmt *row)
 
 /*
  * Copies a table of the backup in one pass, with the checksums of its rows. With a map, there is a target for each
- * partition, and a row goes to that of the key in key_column. Otherwise there is one target.
+ * partition, and a row goes to that of its key, which the SQL expression `key` yields. Otherwise there is one target.
  */
-static enum err copy_rows(const struct backup *b, const char *table, const struct partition_map *map, int key_column,
+static enum err copy_rows(const struct backup *b, const char *table, const struct partition_map *map, const char *key,
                           struct target *targets)
 {
     char sql[DB_FORMATTED_SQL_MAX];
     sqlite3_stmt *rows = NULL;
     size_t count = map != NULL ? map->count : 1;
-    (void)snprintf(sql, sizeof(sql), "SELECT * FROM %s", table);
+    (void)snprintf(sql, sizeof(sql), "SELECT *, %s FROM %s t", key, table);
     errno = 0;
     int rc = sqlite3_prepare_v2(b->db.handle, sql, -1, &rows, NULL);
+    const int key_column = sqlite3_column_count(rows) - 1;
     for (size_t i = 0; rc == SQLITE_OK && i < count; i++) {
-        rc = target_prepare(&targets[i], table, sqlite3_column_count(rows));
+        rc = target_prepare(&targets[i], table, key_column);
     }
     while (rc == SQLITE_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
         rc = target_insert(&targets[map != NULL ? partition_map_find(map, db_column_view(rows, key_column)) : 0], rows);
@@ -244,10 +245,10 @@ static enum err copy_rows(const struct backup *b, const char *table, const struc
     return error;
 }
 
-/* Such a backup has one row of history for each key, and no tails. */
+/* A row of history refers only to earlier rows of the same key, so each partition gets a complete history. */
 static enum err distribute_keys(const struct backup *b, const char *data_dir, const struct partition_map *map)
 {
-    enum { KEY_OF_CURRENT = 0, KEY_OF_HISTORY = 1 };
+    bool has_tails = b->db.format >= KV_FORMAT_CHECKSUMS;
     struct target *targets = mem_zalloc(map->count * sizeof(*targets));
     enum err error = OK;
     for (size_t i = 0; error == OK && i < map->count; i++) {
@@ -257,10 +258,13 @@ static enum err distribute_keys(const struct backup *b, const char *data_dir, co
         }
     }
     if (error == OK) {
-        error = copy_rows(b, kv_history_table(b->db.format >= KV_FORMAT_CHECKSUMS), map, KEY_OF_HISTORY, targets);
+        error = copy_rows(b, kv_history_table(has_tails), map, "key", targets);
+    }
+    if (error == OK && has_tails) {
+        error = copy_rows(b, "history_tails", map, "(SELECT key FROM history_rows WHERE change = t.change)", targets);
     }
     if (error == OK) {
-        error = copy_rows(b, "current", map, KEY_OF_CURRENT, targets);
+        error = copy_rows(b, "current", map, "key", targets);
     }
     for (size_t i = 0; i < map->count; i++) {
         if (error == OK) {
@@ -277,10 +281,10 @@ static enum err copy_other_tables(const struct backup *b, struct target *t)
     sqlite3_stmt *names = NULL;
     enum err error = vfs_error(sqlite3_prepare_v2(t->db,
                                                   "SELECT name FROM sqlite_schema WHERE type = 'table'"
-                                                  " AND name NOT IN ('current', 'history', 'history_rows')",
+                                                  " AND name NOT IN ('current', 'history', 'history_rows', 'history_tails')",
                                                   -1, &names, NULL));
     while (error == OK && sqlite3_step(names) == SQLITE_ROW) {
-        error = copy_rows(b, (const char *)sqlite3_column_text(names, 0), NULL, 0, t);
+        error = copy_rows(b, (const char *)sqlite3_column_text(names, 0), NULL, "NULL", t);
     }
     int rc = sqlite3_finalize(names);
     return error == OK ? vfs_error(rc) : error;
