@@ -40,6 +40,7 @@
  *   DONE                  4       commit id empty          empty (3)
  *   TIME                  5       revision  empty          time_ms i64 (5)
  *   BACKUP                5       service   empty          stamp u64, a backup_call (backup_report.h)
+ *   RECOVERY              7       recovery  empty          recovery.h
  *   AUTH                  4       0         empty          a change of users or roles, auth.h (4)
  *   CHECKED               4       revision  empty          an encoded command (2)
  *   (1) the first key anywhere in the transaction; only for operators who read raft.db
@@ -71,7 +72,7 @@
 #include "receipt.h"
 #include "txn_body.h"
 
-#define COMMAND_FORMAT       6 /* the newest known format */
+#define COMMAND_FORMAT       7 /* the newest known format */
 #define COMMAND_FORMAT_0_1   2 /* the newest format of holdfast 0.1 */
 #define COMMAND_HEADER_BYTES 20
 #define COMMAND_NUMBER_AT    12
@@ -101,8 +102,9 @@ enum command_op {
     COMMAND_LEASE_JOIN = 19,
     COMMAND_LEASE_COUNT = 20,
     COMMAND_DONE = 21,
-    COMMAND_TIME = 22,   /* the cluster had this revision at this time of day */
-    COMMAND_BACKUP = 23, /* a backup service becomes or stays the active one */
+    COMMAND_TIME = 22,     /* the cluster had this revision at this time of day */
+    COMMAND_BACKUP = 23,   /* a backup service becomes or stays the active one */
+    COMMAND_RECOVERY = 24, /* a step of a recovery from quorum loss: recovery.h */
     /* users and roles: auth.h */
     COMMAND_AUTH = 40,
     COMMAND_CHECKED = 41, /* carries out another command that this revision of the users and roles allowed */

@@ -284,6 +284,14 @@ struct kv_commit {
 /* False: there is none. */
 bool kv_unfinished_commit(const struct kv *kv, struct kv_commit *out);
 
+/* Describes the group for a recovery (recovery.h). *out is overwritten; free it with group_state_free. */
+struct group_state;
+void kv_group_state(const struct kv *kv, uint32_t group, struct group_state *out);
+/* As kv_group_state, for the state after these further entries. It changes nothing. kv.db must have all that was
+ * applied. Returns OK or a fatal store error. */
+MUST_USE enum err kv_group_state_after(struct kv *kv, uint32_t group, const struct entries *tail,
+                                       struct group_state *out);
+
 int64_t kv_revision(const struct kv *kv);
 /* kv.db holds every change up to this revision; newer ones are in memory. */
 int64_t kv_committed_revision(const struct kv *kv);

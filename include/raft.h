@@ -258,6 +258,8 @@ enum raft_event_type {
     RAFT_EVENT_WAKE,                 /* the node is no longer dormant (struct raft_boot) */
     RAFT_EVENT_BOOTSTRAP,            /* write the first configuration as entry 1; only on an empty log */
     RAFT_EVENT_CHANGE_CONFIGURATION, /* change the members, if this node leads */
+    RAFT_EVENT_FORCE,                /* go on as the only voter, because the quorum is lost for good */
+    RAFT_EVENT_HURRY,                /* send all entries so far to every member at once, without pacing */
     RAFT_EVENT_SNAPSHOT_READY,       /* leader: the snapshot for a member has been made */
     RAFT_EVENT_SNAPSHOT_SENT,        /* leader: the snapshot has been sent, or cannot be sent */
     RAFT_EVENT_SNAPSHOT_INSTALLED,   /* a whole snapshot was received and is durable in a file of its own */
@@ -380,6 +382,20 @@ struct raft_event {
             enum err error;
             uint64_t index;
         } change;
+        struct {
+            /*
+             * FORCE appends the configuration and the commands in a new term, after which this node elects itself.
+             * This breaks Raft's guarantees: committed entries that this log lacks are lost. The caller must ensure
+             * that no other member can become or stay a leader, and that none has a later term or a better log.
+             *
+             * On return `error`: OK, or ERR_CHANGED_SINCE if the log does not end at last_index and last_term, or the
+             * replica has no usable table.
+             */
+            const struct configuration *configuration; /* this node is its only voter; borrowed */
+            const struct entries *commands;            /* borrowed; only their data is used */
+            uint64_t term, last_index, last_term;
+            enum err error;
+        } force;
     };
 };
 
@@ -514,6 +530,9 @@ bool raft_progress_of(const struct raft *r, uint64_t member, struct raft_progres
 uint64_t raft_bytes_after(const struct raft *r, uint64_t index);
 /* The term of the entry at index; 0: this node's log does not have the entry (any more). */
 uint64_t raft_term_at(const struct raft *r, uint64_t index);
+
+/* A copy of the entries that were not handed out for apply yet, owned by the caller; NULL: there are none. */
+struct entries *raft_unapplied(const struct raft *r);
 
 /* Assert the invariants of Raft Fig. 3 and some of LogCabin's, on this state and in comparison with the last check. */
 void raft_check(struct raft *r);

@@ -17,6 +17,10 @@
 /* The cutoffs that tell the age of the receipts, in binary. */
 #define KV_RECEIPT_CUTOFFS_ROW "receipt_cutoffs"
 
+/* The group's part in the newest recovery from quorum loss, as an encoded struct closure (recovery.h). A restore
+ * removes it. */
+#define KV_CLOSURE_ROW "recovery"
+
 /* ---- in group 0 of any cluster --------------------------------------------------------------------- */
 
 /* This row and those that begin with it and a slash have the users and roles (src/auth/auth_rows.c). */
@@ -52,6 +56,9 @@
 #define KV_ENDED_ROW_PREFIX "ended/"
 /* The state of the group in its newest split or merge, as an encoded struct transfer_state (transfer.h). */
 #define KV_TRANSFER_ROW "transfer"
+/* The name ends with the number of another group. The value is an encoded struct ledger_partner (ledger.h). */
+#define KV_LEDGER_ROW_PREFIX "shared/"
+
 /* The rows about two-phase commits. src/partition/two_phase_state.c chooses the rest of each name. */
 #define KV_TWO_PHASE_ROW_PREFIX "change/"
 /* The rest of the name of the row that exists while the group is prepared. */
@@ -59,7 +66,8 @@
 
 /* ---- in a backup without history, and in the cluster that is restored from it ---------------------- */
 
-/* The first revision whose events are complete. It is the one after the revision of the backup. */
+/* The first revision whose events are complete. It is the one after the revision of the backup. A recovery that loses
+ * writes sets it, too. */
 #define KV_EVENTS_FROM_ROW "events_from"
 /* The map of the partitions that a restore creates. The restore removes this row. */
 #define KV_SAVED_MAP_ROW "saved_map"

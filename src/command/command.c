@@ -80,6 +80,7 @@ static const struct shape shapes[] = {
     [COMMAND_TIME] = {.format = 5, .number = true, .number_not_0 = true, .extra = 8},
     [COMMAND_BACKUP] =
         {.rules = OP_RULE_NO_AT, .format = 5, .flags = COMMAND_RESIGN, .number = true, .stamp = true, .tail = true},
+    [COMMAND_RECOVERY] = {.rules = OP_RULE_BLOCKED, .format = 7, .number = true, .bytes = true},
     [COMMAND_AUTH] = {.rules = OP_RULE_RIGHTS, .format = 4, .bytes = true},
     [COMMAND_CHECKED] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
 };
@@ -453,6 +454,7 @@ bool command_grows(const struct command *c)
     case COMMAND_DONE:
     case COMMAND_TIME: /* the number of marks is limited */
     case COMMAND_BACKUP:
+    case COMMAND_RECOVERY:
     case COMMAND_AUTH: /* an operator must be able to take a right away when the disk is full */
         return false;
     }

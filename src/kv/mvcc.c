@@ -25,6 +25,7 @@
 #include "users.h"
 #include "kv/write/write.h"
 #include "kv/group/group_lease.h"
+#include "kv/group/group_recovery.h"
 #include "kv/group/group_transfer.h"
 
 #define PREFETCH_NODES_MIN 1024 /* fewer stay in the caches of the processor */
@@ -77,6 +78,9 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     }
     if (kv->load_error == OK) {
         kv->load_error = group_transfer_load(kv);
+    }
+    if (kv->load_error == OK) {
+        kv->load_error = group_recovery_load(kv);
     }
     if (kv->load_error == OK) {
         kv->load_error = times_load(kv);
@@ -276,6 +280,10 @@ static enum err command_apply(struct kv *kv, struct view data, struct result *re
     if (*refusal != OK) {
         return OK;
     }
+    if (group_recovery_blocks(kv, c.op)) {
+        *refusal = ERR_PARTITION_DOWN;
+        return OK;
+    }
     if (participant_blocks(kv, c.op)) {
         *refusal = ERR_PREPARED;
         return OK;
@@ -315,6 +323,8 @@ static enum err command_apply(struct kv *kv, struct view data, struct result *re
         return OK;
     case COMMAND_TRANSFER:
         return group_transfer_apply(kv, c.second, result, refusal);
+    case COMMAND_RECOVERY:
+        return group_recovery_apply(kv, &c, result, refusal);
     case COMMAND_TIME:
         *refusal = times_apply(kv, &c);
         backups_note_mark(kv);

@@ -6,7 +6,7 @@
  *   write/     the changes of one entry: puts, range deletes, transactions, and events for watchers
  *   read/      reads in slices: ranges, scans and counts
  *   lease/     leases in cluster time
- *   group/     in a cluster with partitions: the keys of this group, two-phase commit, split and merge
+ *   group/     in a cluster with partitions: the keys of this group, two-phase commit, split, merge and recovery
  *   memory/    what is kept in front of kv.db
  *   history.c  a key's chain of revisions, jump pointers
  *   system.c   rows beside the keys; users.c has users and roles in them
@@ -47,7 +47,7 @@
 #include "receipts.h"
 #include "system.h"
 #include "times.h"
-#include "transfer.h"
+#include "recovery.h"
 
 /* A result that does not fit into one gRPC message is refused, as by etcd. */
 #define RESULT_BYTES_MAX ((size_t)INT32_MAX)
@@ -94,7 +94,8 @@ struct kv {
     struct times times;
     struct cluster cluster;
     struct ranges ranges;
-    struct two_phase *two_phase;    /* NULL after an error of load */
+    struct two_phase *two_phase; /* NULL after an error of load */
+    struct closure closure;
     struct transfer_state transfer; /* its views point into its system row */
     uint64_t drops;                 /* steps since kv_create that removed rows of keys which another group serves */
     uint64_t hurried_number;        /* this batch is sealed without the usual wait; 0: none, or it is in kv.db */

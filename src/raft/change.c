@@ -197,6 +197,7 @@ static enum err may_change(const struct raft *r, uint64_t expected_index)
 
 static void propose(struct raft *r, struct configuration *next)
 {
+    ASSERT(r->role == RAFT_LEADER);
     next->removed_count = r->data_group ? 0 : next->removed_count;
     membership_propose(r, next);
 }
@@ -234,6 +235,30 @@ void change_flush(struct raft *r)
     change_second(membership_current(r), next);
     propose(r, next);
     mem_free(next);
+}
+
+void change_force(struct raft *r, struct raft_event *event)
+{
+    const struct configuration *alone = event->force.configuration;
+    ASSERT(configuration_pair_is_quorum(alone, r->id, r->id) && is_readable(alone));
+    bool is_same_log =
+        r->log.last_index == event->force.last_index && raft_log_last_term(&r->log) == event->force.last_term;
+    bool is_usable = !r->lacks_table && !raft_log_reset_pending(&r->log) && r->last_applied <= r->log.last_index;
+    if (!is_same_log || !is_usable || event->force.term <= r->current_term) {
+        event->force.error = ERR_CHANGED_SINCE;
+        return;
+    }
+    election_become_follower(r, event->force.term, 0);
+    r->voting_suspended = false; /* what this log has lost is given up with the other members */
+    membership_propose(r, alone);
+    for (size_t i = 0; i < event->force.commands->count; i++) {
+        const struct entry e = {.index = r->log.last_index + 1,
+                                .term = r->current_term,
+                                .type = ENTRY_COMMAND,
+                                .data = event->force.commands->items[i].data};
+        raft_log_append(&r->log, &e);
+    }
+    event->force.error = OK;
 }
 
 bool change_leader_is_out(const struct raft *r)

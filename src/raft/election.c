@@ -451,9 +451,14 @@ void election_refuse_removed(struct raft *r, const struct raft_message *m)
     raft_outbox_push(r, &answer);
 }
 
-/* No member talks to this node any more. A leader finds this out by itself, or was removed by its own entry. */
+/* No member talks to this node any more. A leader that its own entry removes first commits that entry. Any other
+ * one gives up even if it has a quorum, because a recovery has gone on without all of these voters. */
 void election_turned_away(struct raft *r)
 {
+    int own = configuration_find(membership_current(r), r->id);
+    if (r->role == RAFT_LEADER && own >= 0 && !membership_current(r)->members[own].leaving) {
+        election_become_follower(r, r->current_term, 0);
+    }
     if (r->role != RAFT_LEADER) {
         r->told_removed = true;
         if (r->role != RAFT_FOLLOWER) {

@@ -613,7 +613,6 @@ static void append_entry(struct raft *r, uint64_t term, const struct configurati
 
 void membership_propose(struct raft *r, const struct configuration *c)
 {
-    ASSERT(r->role == RAFT_LEADER);
     append_entry(r, r->current_term, c);
 }
 

@@ -7,6 +7,9 @@
  *  - entries and read rounds for the members that formed the last quorum;
  *  - entries and commits for a member whose own clients write or read.
  *
+ * So do the entries that other groups will depend on (RAFT_EVENT_HURRY). Any member may be the only survivor a moment
+ * later, and if it lacked them, a recovery would have to take those groups back, too.
+ *
  * Every other message needs a token. A member gets one token in each interval of pace_us, and saves up to
  * PACE_TOKENS_MAX. So nothing waits under a light load. If a member of the last quorum falls silent, the others get the
  * entries with their next token, and form the next quorum.
@@ -68,7 +71,7 @@ bool pace_lets_send(struct raft *r, struct progress *p)
 {
     /* These have deadlines of their own, which only a message moves. */
     bool overdue = r->now_us >= p->heartbeat_due_us || read_index_round_lost(r, p);
-    if (!is_paced(r) || p->state != PROGRESS_REPLICATE || overdue) {
+    if (!is_paced(r) || p->state != PROGRESS_REPLICATE || overdue || p->next_index <= r->hurried_index) {
         return true;
     }
     bool entries = p->next_index <= r->log.last_index;

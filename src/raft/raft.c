@@ -468,6 +468,12 @@ void raft_step(struct raft *r, struct raft_event *event, struct raft_effects *ou
     case RAFT_EVENT_CHANGE_CONFIGURATION:
         change_request(r, event);
         break;
+    case RAFT_EVENT_FORCE:
+        change_force(r, event);
+        break;
+    case RAFT_EVENT_HURRY:
+        r->hurried_index = r->log.last_index;
+        break;
     case RAFT_EVENT_SNAPSHOT_READY:
         snapshot_on_ready(r, event);
         break;
@@ -595,6 +601,12 @@ uint64_t raft_known_commit_index(const struct raft *r)
 uint64_t raft_bytes_after(const struct raft *r, uint64_t index)
 {
     return raft_log_bytes_after(&r->log, index);
+}
+
+struct entries *raft_unapplied(const struct raft *r)
+{
+    bool has_some = r->apply_handed_index < r->log.last_index && !r->lacks_table;
+    return has_some ? raft_log_slice(&r->log, r->apply_handed_index + 1, r->log.last_index) : NULL;
 }
 
 void raft_status(const struct raft *r, struct raft_status *out)

@@ -393,6 +393,7 @@ struct raft {
     /* pace.c */
     uint64_t pace_us;           /* setting */
     uint64_t idle_heartbeat_us; /* setting */
+    uint64_t hurried_index;     /* entries up to here are not paced */
     uint64_t pace_deadline_us;  /* UINT64_MAX: the last flush held nothing back */
 
     /* transfer.c */
@@ -640,7 +641,7 @@ bool membership_is_removed(const struct raft *r);
 /* The log starts again after index, where this configuration was in force. Newer configurations stay if their entries
  * do. */
 void membership_reset(struct raft *r, uint64_t index, const struct configuration *c);
-/* Leader: append this configuration. It is copied and in force at once. */
+/* Append this configuration in the present term. It is copied and in force at once. */
 void membership_propose(struct raft *r, const struct configuration *c);
 void membership_bootstrap(struct raft *r, const struct configuration *c);
 
@@ -655,6 +656,8 @@ void change_second(const struct configuration *joint, struct configuration *out)
 void change_request(struct raft *r, struct raft_event *event);
 /* FLUSH of a leader: once C_old,new is committed, append C_new (Raft §6). */
 void change_flush(struct raft *r);
+/* Handles RAFT_EVENT_FORCE. */
+void change_force(struct raft *r, struct raft_event *event);
 /* The committed configuration gives this leader no vote, so it must step down (Raft §6). */
 bool change_leader_is_out(const struct raft *r);
 

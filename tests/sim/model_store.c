@@ -371,6 +371,7 @@ static bool carry_out(struct model *m, const struct entry *e, struct command c, 
     case COMMAND_LEASE_COUNT:
     case COMMAND_DONE:
     case COMMAND_BACKUP:
+    case COMMAND_RECOVERY:
     case COMMAND_AUTH:
     case COMMAND_CHECKED:
         return false;

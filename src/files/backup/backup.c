@@ -227,12 +227,11 @@ static enum err text_of(struct backup *b, const char *sql, char *out, size_t out
 static enum err read_partitions(struct backup *b)
 {
     sqlite3_stmt *s = NULL;
-    int rc = first_row(
-        b,
-        "SELECT value FROM system WHERE name = CAST('" KV_SAVED_MAP_ROW "' AS BLOB) AND NOT EXISTS("
-        "SELECT 1 FROM system e, meta WHERE e.name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"
-        " AND CAST(e.value AS INTEGER) <> meta.revision + 1)",
-        &s);
+    int rc = first_row(b,
+                       "SELECT value FROM system WHERE name = CAST('" KV_SAVED_MAP_ROW "' AS BLOB) AND NOT EXISTS("
+                       "SELECT 1 FROM system e, meta WHERE e.name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"
+                       " AND CAST(e.value AS INTEGER) <> meta.revision + 1)",
+                       &s);
     enum err error = error_of(rc);
     if (rc == SQLITE_ROW && partition_map_decode(db_column_view(s, 0), &b->facts.partitions) != OK) {
         error = ERR_CORRUPT;

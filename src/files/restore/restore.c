@@ -119,17 +119,19 @@ out:
 }
 
 /* Removes the system rows that are true only of the old cluster. Its time marks would say that the new cluster had the
- * backup's revision until the restore. Its backup service does not archive the new cluster. */
+ * backup's revision until the restore. Its backup service does not archive the new cluster, and its groups and maps
+ * have other numbers. */
 static enum err remove_old_rows(struct kv_reader *reader, struct kv_batch *batch)
 {
-    const struct view times = view_of_text(KV_TIME_ROW_PREFIX);
+    const struct view times = view_of_text(KV_TIME_ROW_PREFIX), ledger = view_of_text(KV_LEDGER_ROW_PREFIX);
     struct buffer rows = {0};
     enum err error = kv_reader_system(reader, &rows);
     struct reader in = {.data = rows.data, .size = rows.size};
     while (error == OK && in.size > 0 && !in.failed) {
         struct view name = reader_view(&in);
         (void)reader_view(&in);
-        if (view_shared(name, times) == times.size || view_equal(name, view_of_text(KV_BACKUP_ROW)) ||
+        if (view_shared(name, times) == times.size || view_shared(name, ledger) == ledger.size ||
+            view_equal(name, view_of_text(KV_CLOSURE_ROW)) || view_equal(name, view_of_text(KV_BACKUP_ROW)) ||
             view_equal(name, view_of_text(KV_ORIGIN_ROW)) || view_equal(name, view_of_text(KV_SAVED_POLICY_ROW))) {
             kv_batch_add_system(batch, name, view_of(NULL, 0), true);
         }

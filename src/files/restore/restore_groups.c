@@ -279,10 +279,11 @@ static enum err distribute_keys(const struct backup *b, const char *data_dir, co
 static enum err copy_other_tables(const struct backup *b, struct target *t)
 {
     sqlite3_stmt *names = NULL;
-    enum err error = vfs_error(sqlite3_prepare_v2(t->db,
-                                                  "SELECT name FROM sqlite_schema WHERE type = 'table'"
-                                                  " AND name NOT IN ('current', 'history', 'history_rows', 'history_tails')",
-                                                  -1, &names, NULL));
+    enum err error =
+        vfs_error(sqlite3_prepare_v2(t->db,
+                                     "SELECT name FROM sqlite_schema WHERE type = 'table'"
+                                     " AND name NOT IN ('current', 'history', 'history_rows', 'history_tails')",
+                                     -1, &names, NULL));
     while (error == OK && sqlite3_step(names) == SQLITE_ROW) {
         error = copy_rows(b, (const char *)sqlite3_column_text(names, 0), NULL, "NULL", t);
     }

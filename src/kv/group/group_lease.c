@@ -119,6 +119,21 @@ static struct lease *record_of(struct kv *kv, int64_t id)
     return lease;
 }
 
+bool group_lease_keep(struct kv *kv, int64_t id)
+{
+    return group_lease_has_records(kv) ? record_of(kv, id) != NULL : lease_exists(kv, id);
+}
+
+bool group_lease_join(struct kv *kv, int64_t id, uint32_t group)
+{
+    if (!lease_exists(kv, id)) {
+        return false;
+    }
+    const struct list list = list_of(kv, id);
+    list_add(kv, id, &list, group);
+    return true;
+}
+
 enum err group_lease_apply(struct kv *kv, const struct command *c)
 {
     struct reader in = {.data = c->second.data, .size = c->second.size};
@@ -135,8 +150,7 @@ enum err group_lease_apply(struct kv *kv, const struct command *c)
         if (partition_map_of_group(&kv->cluster.map, (uint32_t)number) == NULL) {
             return ERR_MOVED;
         }
-        const struct list list = list_of(kv, c->lease_id);
-        list_add(kv, c->lease_id, &list, (uint32_t)number);
+        (void)group_lease_join(kv, c->lease_id, (uint32_t)number);
         return OK;
     }
     /*

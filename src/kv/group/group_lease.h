@@ -65,6 +65,13 @@ void group_lease_choose(const struct kv *kv, const struct two_phase_decide *d, s
 MUST_USE enum err group_lease_end(struct kv *kv, const struct two_phase_part *part, struct view path,
                                   uint64_t first_sub);
 
+/* For a recovery (recovery.h), which restores the invariant before it opens the group. */
+
+/* Whether a key may get this lease back. A data group adds the record if it has none. */
+bool group_lease_keep(struct kv *kv, int64_t id);
+/* In group 0: adds the group to the list of the lease. False: the lease does not exist. */
+bool group_lease_join(struct kv *kv, int64_t id, uint32_t group);
+
 /* For a split or merge (transfer.h). */
 
 /* Detaches the keys that the group does not serve any more. */

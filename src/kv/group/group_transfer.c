@@ -273,3 +273,62 @@ enum err group_transfer_apply(struct kv *kv, struct view encoded, struct result 
     }
     return error;
 }
+
+/* ---- recovery ---------------------------------------------------------------------------------------- */
+
+bool group_transfer_holds_rows(const struct kv *kv)
+{
+    return kv->transfer.role == TRANSFER_HAS_ALL || kv->transfer.role == TRANSFER_GAVE;
+}
+
+static bool covers(struct view from, struct view to, struct view inner_from, struct view inner_to)
+{
+    return partition_bounds_cover(from, to, inner_from, inner_to.size > 0 ? inner_to : view_of("", 1));
+}
+
+/* Gives up the served keys on one side of the wanted ones, as if it had taken part in their transfer. */
+static enum err give_surplus(struct kv *kv, const struct recovery_step *wanted, const struct transfer_step *step)
+{
+    const struct kv_served have = kv_served(kv);
+    struct transfer_state surplus = {.id = kv->transfer.id, .role = TRANSFER_OFFERS, .from = have.from, .to = have.to};
+    if (!wanted->flag && view_equal(have.from, wanted->from)) {
+        surplus.from = wanted->to;
+    } else if (!wanted->flag) {
+        surplus.to = wanted->from;
+    }
+    kv->transfer = surplus;
+    save(kv, NULL); /* copies the bounds */
+    return give(kv, step);
+}
+
+enum err group_transfer_fit(struct kv *kv, const struct recovery_step *wanted, uint64_t map_version, enum err *refusal)
+{
+    struct transfer_state *t = &kv->transfer;
+    const struct kv_served have = kv_served(kv);
+    const struct transfer_step step = {.map_version = map_version};
+    bool lacks_keys = !wanted->flag && (have.none || !covers(have.from, have.to, wanted->from, wanted->to));
+    bool has_surplus = !have.none && (wanted->flag || !covers(wanted->from, wanted->to, have.from, have.to));
+    bool may_change = have.map_version < map_version;
+    enum err error = OK;
+    t->id = MAX(map_version, t->id); /* late steps of the interrupted transfer are refused */
+    if (t->role == TRANSFER_OFFERS || t->role == TRANSFER_ADOPTED) {
+        finish(kv);
+    }
+    if (lacks_keys && !group_transfer_holds_rows(kv)) {
+        *refusal = ERR_INVALID;
+    } else if (lacks_keys && t->role == TRANSFER_GAVE) {
+        t->role = TRANSFER_HAS_ALL;
+        kv->awaited_number = kv->next_number; /* ADOPT reads the leases of the keys from kv.db */
+    } else if (!lacks_keys && t->role != TRANSFER_OVER) {
+        t->role = TRANSFER_DROPS;
+    } else if ((lacks_keys || has_surplus) && !may_change) {
+        *refusal = ERR_ABORTED;
+    } else if (lacks_keys) {
+        error = adopt(kv, &step);
+    } else if (has_surplus) {
+        error = give_surplus(kv, wanted, &step);
+    }
+    wait_queues_clear(&kv->wait_queues);
+    save(kv, NULL);
+    return error;
+}

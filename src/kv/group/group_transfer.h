@@ -17,6 +17,15 @@
 /* Both return OK or a fatal store error. They refuse with ERR_ABORTED if a later transfer has begun. */
 MUST_USE enum err group_transfer_apply(struct kv *kv, struct view encoded, struct result *result, enum err *refusal);
 MUST_USE enum err group_transfer_read(struct kv *kv, struct view encoded, struct result *result);
+/*
+ * Applies RECOVERY_FIT: completes or takes back a transfer, or gives up keys whose transfer this replica has missed.
+ * The served keys change at most once for each map_version, because that is how the other actors notice it. A second
+ * change is refused with ERR_ABORTED.
+ */
+MUST_USE enum err group_transfer_fit(struct kv *kv, const struct recovery_step *wanted, uint64_t map_version,
+                                     enum err *refusal);
+/* Whether the group has all rows of the keys of its transfer, but does not serve them. */
+bool group_transfer_holds_rows(const struct kv *kv);
 /* If a transfer is under way, notes the compaction for its end and returns true. False: the caller compacts now. */
 bool group_transfer_defers(struct kv *kv, int64_t compact_revision);
 /* The revision of the newest compaction, which may still wait. */

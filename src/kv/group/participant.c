@@ -12,6 +12,8 @@
 #include "ranges.h"
 #include "kv/write/txn.h"
 #include "group_lease.h"
+#include "group_ledger.h"
+#include "group_recovery.h"
 
 _Static_assert(TWO_PHASE_CHANGES_MAX == CHANGE_SUB_MAX,
                "the changes of all groups share the sub numbers of one revision");
@@ -257,6 +259,9 @@ static void commit(struct kv *kv, const struct two_phase_decide *d, int64_t revi
                                           .participant_count = d->participant_count};
     for (size_t i = 0; i < d->participant_count; i++) {
         decision.participants[i] = d->participants[i];
+        if (d->part.kind == TWO_PHASE_TXN) {
+            group_ledger_commit(kv, d->participants[i].group, revision);
+        }
     }
     two_phase_commit(kv->two_phase, &decision);
     two_phase_decision_encode(&decision, &message);
@@ -281,7 +286,11 @@ static enum err decide(struct kv *kv, const struct command *c, struct result *re
     if (*refusal != OK) {
         return OK;
     }
-    enum err error = here == NULL ? choose_leases(kv, &d, &path, refusal) : choose(kv, &d, here, &path, refusal);
+    enum err error = OK;
+    *refusal = group_recovery_may_decide(kv, two_phase_id(&d));
+    if (*refusal == OK) {
+        error = here == NULL ? choose_leases(kv, &d, &path, refusal) : choose(kv, &d, here, &path, refusal);
+    }
     if (error == OK && *refusal == OK) {
         error = run_part(kv, &d.part, here, view_of(path.data, path.size), d.first_sub, result);
     }
@@ -317,6 +326,9 @@ static enum err finish(struct kv *kv, struct view second, struct result *result,
         kv->present = o.revision - 1;
         error = run_part(kv, &two_phase_prepare_of(kv->two_phase)->part, here, o.path, o.first_sub, result);
         kv->revision = kv->present = o.revision;
+        if (here != NULL) {
+            group_ledger_commit(kv, two_phase_prepare_of(kv->two_phase)->decider, o.revision);
+        }
         mem_free(here);
     }
     if (error == OK) {

@@ -293,6 +293,7 @@ enum err lease_apply(struct kv *kv, const struct command *c, struct result *resu
     case COMMAND_DONE:
     case COMMAND_TIME:
     case COMMAND_BACKUP:
+    case COMMAND_RECOVERY:
     case COMMAND_AUTH:
     case COMMAND_CHECKED:
         break;

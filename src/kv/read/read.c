@@ -19,6 +19,7 @@
 #include "range.h"
 #include "size_count.h"
 #include "kv/write/txn.h"
+#include "kv/group/group_recovery.h"
 #include "kv/group/group_transfer.h"
 
 /* Under memory pressure, pages may be evicted as fast as they are fetched. A value of the largest size needs fewer
@@ -197,11 +198,21 @@ struct result *kv_read_finish(struct kv_read **read)
     return result;
 }
 
+/* Whether the answer would show keys, or promise that they do not change up to some revision. */
+static bool needs_keys(const struct query *q)
+{
+    return q->kind == QUERY_RANGE || q->kind == QUERY_TXN || (q->kind == QUERY_REVISION && !q->serializable);
+}
+
 /* False: refused, or answered at once. */
 static bool run_begin(struct kv *kv, struct kv_read *read)
 {
     const struct query *q = read->query;
     struct result *result = read->result;
+    if (needs_keys(q) && group_recovery_is_closed(kv)) {
+        result->error = ERR_PARTITION_DOWN;
+        return false;
+    }
     switch (q->kind) {
     case QUERY_RANGE:
         result->error =

@@ -351,6 +351,18 @@ static void refuse_outdated(struct raft_actor *a, struct held_write *write)
     refuse_write(a, &outdated, ERR_RIGHTS_CHANGED);
 }
 
+/* Whether another group will depend on a command of the block. */
+static bool is_shared(const struct entries *block)
+{
+    bool shared = false;
+    for (size_t i = 0; i < block->count; i++) {
+        uint8_t op = op_of(&block->items[i]);
+        shared =
+            shared || op == COMMAND_PREPARE || op == COMMAND_DECIDE || op == COMMAND_FINISH || op == COMMAND_TRANSFER;
+    }
+    return shared;
+}
+
 /* Append the commands with the revisions after this one. Returns the last one that was used. */
 static int64_t append_write(struct raft_actor *a, struct held_write *write, int64_t revision, uint64_t now_us)
 {
@@ -371,6 +383,9 @@ static int64_t append_write(struct raft_actor *a, struct held_write *write, int6
         refuse_write(a, write, error);
     } else if (write->block->count > 0) {
         pending_writes_add(&a->revisions.pending, before);
+    }
+    if (error == OK && is_shared(write->block)) {
+        raft_actor_step(a, &(struct raft_event){.type = RAFT_EVENT_HURRY, .now_us = now_us});
     }
     entries_free(&write->block);
     return revision;

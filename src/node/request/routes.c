@@ -81,6 +81,7 @@ uint32_t route_of_command(const struct partition_map *map, const struct command 
     case COMMAND_RESOLVE:
     case COMMAND_DONE:
     case COMMAND_TRANSFER:
+    case COMMAND_RECOVERY:
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:
         break;

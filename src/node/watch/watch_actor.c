@@ -83,6 +83,22 @@ static void take_deferred(struct watch_actor *a)
     }
 }
 
+/* A recovery has lost writes that the watchers before this revision may have seen (recovery.h). Even those that are up
+ * to date must list again. */
+static void cancel_before(struct watch_actor *a, int64_t events_from)
+{
+    struct hash_cursor cursor = {0};
+    a->events_from = events_from;
+    for (struct watch_stream *s; (s = hash_table_next(&a->table.streams, &cursor)) != NULL;) {
+        for (struct watcher_base *w = LIST_FIRST(&s->base.watchers), *next = NULL; w != NULL; w = next) {
+            next = LIST_NEXT(w, of_stream);
+            if (((struct watcher *)w)->next_revision < events_from) {
+                deliver_compacted(a, (struct watcher *)w);
+            }
+        }
+    }
+}
+
 static void take_changes(struct watch_actor *a, struct watch_changes *m)
 {
     if (a->source == SOURCE_OFF || m->epoch != a->epoch) {
@@ -98,6 +114,9 @@ static void take_changes(struct watch_actor *a, struct watch_changes *m)
                   "reason=\"changes came faster than they could be sent\" revision=%" PRId64 " watchers=%zu",
                   m->from_revision, a->table.watchers.count);
         catch_up_gap(a, m->from_revision);
+    }
+    if (m->events_from > a->events_from) {
+        cancel_before(a, m->events_from);
     }
     if (m->committed_revision > a->committed_revision) {
         kv_reader_release(a->reader); /* its snapshot is older */

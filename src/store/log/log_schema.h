@@ -84,6 +84,7 @@ static inline uint64_t log_row_index(uint64_t id)
     "  WHEN 21 THEN 'done'" \
     "  WHEN 22 THEN 'time'" \
     "  WHEN 23 THEN 'backup'" \
+    "  WHEN 24 THEN 'recovery'" \
     "  WHEN 41 THEN 'checked'" \
     "  ELSE 'operation ' || op END END"
 

@@ -78,11 +78,13 @@
     "DROP VIEW IF EXISTS status; DROP VIEW IF EXISTS log_readable;" \
     LOG_QUEUE LOG_VIEWS
 
+#define LOG_TO_7 "DROP VIEW IF EXISTS log_readable;" LOG_READABLE
+
 /* clang-format on */
 
 #pragma GCC diagnostic ignored "-Woverlength-strings" /* gcc and clang have no limit of 4095 characters */
 const char *const formats_kv_upgrades[] = {KV_TO_3, (KV_TO_4), (KV_TO_5), (KV_DROP_VIEWS KV_VIEWS), ""};
-const char *const formats_log_upgrades[] = {"", "", (LOG_TO_5), "", ""};
+const char *const formats_log_upgrades[] = {"", "", (LOG_TO_5), "", (LOG_TO_7)};
 _Static_assert(ARRAY_COUNT(formats_kv_upgrades) == KV_DB_FORMAT - DB_FORMAT_0_1, "there is a step to every format");
 _Static_assert(ARRAY_COUNT(formats_log_upgrades) == LOG_DB_FORMAT - DB_FORMAT_0_1, "there is a step to every format");
 

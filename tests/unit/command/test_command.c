@@ -501,6 +501,7 @@ static int rules_expected(enum command_op op)
     case COMMAND_PREPARE:
     case COMMAND_DECIDE:
     case COMMAND_TRANSFER:
+    case COMMAND_RECOVERY:
         return OP_RULE_BLOCKED;
     case COMMAND_AUTH:
         return OP_RULE_RIGHTS;
