@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * kv_export.h: reads the keys of one revision from a frozen table (kv_snapshot.h), in the order of the file. A full
- * backup needs no key order, which would cost a random read for each value.
+ * backup needs no key order, which would cost a random read for each value. For the snapshot of a partitioned cluster,
+ * it reads the history up to that revision instead.
  *
  * The export reads through kv_snapshot_read, so the snapshot's verification can follow it. Only that verification
  * proves that corruption has hidden no row: do not report the export as complete before the facts say `verified`.
@@ -40,6 +41,13 @@ MUST_USE enum err kv_export_open(struct kv_snapshot *snapshot, const struct kv_e
  * Errors are those of kv_snapshot_read. After an error, only close.
  */
 MUST_USE enum err kv_export_step(struct kv_export *e, struct result *pairs, uint64_t *read_bytes);
+/* The revision at which the table is compacted; 0: none. */
+int64_t kv_export_compact_revision(const struct kv_export *e);
+/* Call it before the first step, to get the rows that a compaction at this revision would leave. The revision is at
+ * least 1, and lies between kv_export_compact_revision and that of the export. */
+void kv_export_want_history(struct kv_export *e, int64_t compact_revision);
+/* Like kv_export_step, for such an export. Appends each row with transfer_row_encode. */
+MUST_USE enum err kv_export_history_step(struct kv_export *e, struct buffer *rows, uint64_t *read_bytes);
 /* Whether all keys have been returned. */
 bool kv_export_is_done(const struct kv_export *e);
 /* NULL is fine. */

@@ -130,10 +130,19 @@ MUST_USE enum err kv_merged_begin(const char *data_dir, uint32_t slot, const str
                                   struct kv_merged **out);
 /* Copies or verifies a slice of the source. *done: the source is no longer needed. */
 MUST_USE enum err kv_merged_copy(struct kv_merged *s, struct kv_snapshot *source, bool *done);
-/* Call it next with each part of a range over all keys. They replace the keys and the history of group 0. After the
+/* Call it next with the keys of all groups, in parts. They replace the keys and the history of group 0. After the
  * last part the facts say `verified`, and the file can be read. */
 struct result;
 MUST_USE enum err kv_merged_fill(struct kv_merged *s, const struct result *part);
+/* Rows of all groups, in any order. No two groups use the same change id, so the rows keep their ids and links. */
+struct kv_merged_history {
+    int64_t revision, compact_revision; /* of the file; the same in each part */
+    struct view rows;                   /* of kv_export_history_step */
+    bool last;
+};
+/* Call it instead of kv_merged_fill, for a file with history. Also ERR_MALFORMED, and ERR_NOT_AGREED if the source has
+ * no checksums. */
+MUST_USE enum err kv_merged_fill_history(struct kv_merged *s, const struct kv_merged_history *part);
 const struct kv_snapshot_facts *kv_merged_facts(const struct kv_merged *s);
 /* Remains of deleted rows read as zeros. offset and size: multiples of 4096. */
 MUST_USE enum err kv_merged_read(struct kv_merged *s, uint64_t offset, void *out, size_t size);

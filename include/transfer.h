@@ -43,7 +43,7 @@ enum transfer_kind {
      * bytes. The answer has sample keys, and last the step with both numbers moved on. It has no pair if the group uses
      * at most `id` bytes. */
     TRANSFER_READ_SIZES,
-    /* Also for backups. Has no pair, and gets ERR_OVERLOAD until the replica has scanned its kv.db for this
+    /* Has no pair, and gets ERR_OVERLOAD until the replica has scanned its kv.db for this
      * question. */
     TRANSFER_READ_SCANNED,
     /* Only if the source has receipts (receipt.h). A query for the next IMPORT_RECEIPTS, and that

@@ -188,7 +188,7 @@ void release_install(struct msg *m)
 
 void release_snapshot_fill(struct msg *m)
 {
-    result_free(&((struct snapshot_fill *)m)->part);
+    bytes_free(&((struct snapshot_fill *)m)->content);
 }
 
 void release_snapshot_chunk(struct msg *m)

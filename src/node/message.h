@@ -967,7 +967,8 @@ struct snapshot_frozen {
  *
  * A copy with a hash_revision is an *export* of the keys at that revision (kv_export.h). Its chunks are responses of
  * ExportKeys, and have that revision in hash.revision. With at_watermark, the first chunk only says that the table is
- * frozen, and the others wait for a SNAPSHOT_ACK.
+ * frozen, and at which revision it is compacted (hash.compact_revision). The others wait for a SNAPSHOT_ACK, which may
+ * ask for the history instead of the keys.
  *
  * A request with `purges` is for a local replica. apply serves it with FLUSH_PURGE, and sends the CLIENT_SNAPSHOT.
  */
@@ -985,8 +986,8 @@ struct snapshot_request {
     enum kv_hash_form hash_form;
     uint64_t bytes_per_second; /* limits an export's reads of kv.db; 0: no limit */
     int64_t revision;          /* set by apply: the newest revision when the request came */
-    /* The multi actor sets this to the id of its request. CLIENT_REPLY then tells it that the copy waits for
-     * SNAPSHOT_FILL. 0: the copy needs no keys of other groups. */
+    /* The multi actor sets this to the id of its request. A SNAPSHOT_ACK with this number then tells it that the copy
+     * waits for SNAPSHOT_FILL. 0: the copy needs no keys of other groups. */
     uint64_t fill_id;
 };
 
@@ -995,11 +996,15 @@ static inline bool snapshot_request_is_export(const struct snapshot_request *m)
     return m->snapshot && m->hash_revision != 0;
 }
 
-/* multi -> snapshot of group 0: the next keys of all groups, for a client's copy. Answered by CLIENT_REPLY. */
+/* multi -> snapshot of group 0: a chunk of a group's export, for a client's copy. It is acknowledged by SNAPSHOT_ACK
+ * with the fill_id of the request. An error goes to the client. */
 struct snapshot_fill {
     struct msg base;
-    uint64_t number, request_id;
-    struct result *part; /* the last one is not `partial` */
+    uint64_t number;
+    int64_t revision, compact_revision; /* of the copy */
+    bool has_history;
+    bool last; /* it has no content */
+    struct bytes content;
 };
 
 /* client -> snapshot (SNAPSHOT_ACK): this many bytes of chunks were written to the socket. client -> apply
@@ -1008,7 +1013,12 @@ struct snapshot_fill {
 struct snapshot_ack {
     struct msg base;
     uint64_t number;
-    uint64_t bytes;
+    union {
+        uint64_t bytes;
+        /* Only in the first SNAPSHOT_ACK of an export with at_watermark. Unless it is 0, the chunks have the history
+         * from this revision on (kv_export_want_history). That needs FEATURE_LEVEL_0_6. */
+        int64_t history_from;
+    };
 };
 
 /*

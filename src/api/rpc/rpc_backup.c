@@ -54,6 +54,26 @@ enum err rpc_export_keys_decode(struct view in, int64_t *revision, uint64_t *byt
     return *revision > 0 ? OK : ERR_INVALID;
 }
 
+enum err rpc_exported_keys_decode(struct view in, struct result *pairs)
+{
+    Etcdserverpb__RangeStreamResponse *response = etcdserverpb__range_stream_response__unpack(NULL, in.size, in.data);
+    if (response == NULL) {
+        return ERR_MALFORMED;
+    }
+    for (size_t i = 0; response->range_response != NULL && i < response->range_response->n_kvs; i++) {
+        const Mvccpb__KeyValue *kv = response->range_response->kvs[i];
+        const struct key_value pair = {.key = view_of(kv->key.data, kv->key.len),
+                                       .value = view_of(kv->value.data, kv->value.len),
+                                       .create_revision = kv->create_revision,
+                                       .mod_revision = kv->mod_revision,
+                                       .version = kv->version,
+                                       .lease = kv->lease};
+        result_add(pairs, &pair, false);
+    }
+    etcdserverpb__range_stream_response__free_unpacked(response, NULL);
+    return OK;
+}
+
 static bool copy_text(const char *text, char *out, size_t size_max)
 {
     struct view view = view_of_text(text);

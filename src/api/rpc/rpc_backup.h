@@ -21,6 +21,8 @@ MUST_USE enum err rpc_get_times_decode(struct view in, struct query *out);
 MUST_USE enum err rpc_get_backup_state_decode(struct view in, struct query *out);
 /* Also ERR_INVALID: the revision is not positive. */
 MUST_USE enum err rpc_export_keys_decode(struct view in, int64_t *revision, uint64_t *bytes_per_second);
+/* Adds the keys of a response of ExportKeys to `pairs`. */
+MUST_USE enum err rpc_exported_keys_decode(struct view in, struct result *pairs);
 /* Also ERR_INVALID: there is no service_id, or one with `idle`, a number is out of range, or a text is too long or no
  * UTF-8. */
 MUST_USE enum err rpc_report_backup_decode(struct view in, struct report_request *out);

@@ -8,14 +8,12 @@
 #include "cli/output/listing.h"
 #include "files/foreign/etcd_file.h"
 #include "cli/output/progress.h"
-#include "live_history.h"
 #include "snapshot_command.h"
 #include "source.h"
 
 #include <sys/stat.h>
 
 #define ETCD_QUOTA_BYTES (UINT64_C(2) << 30) /* etcd's default */
-#define TRIES_MAX        4
 
 struct export_options {
     const char *etcd_file, *from_file; /* NULL: not given */
@@ -101,32 +99,13 @@ static enum cli_exit convert(const struct cli_arguments *arguments, struct backu
 
 static enum cli_exit open_cluster(const struct cli_arguments *arguments, struct source *out, struct problem *problem)
 {
-    for (unsigned tries = 1;; tries++) {
-        const char *folder = NULL;
-        problem->text[0] = '\0';
-        enum cli_exit code =
-            scratch_make(&folder, problem) == OK ? snapshot_fetch(arguments, scratch_file()) : CLI_FAILED;
-        if (code != CLI_OK) {
-            return code;
-        }
-        /* The node has checked the rows of its copy, and snapshot_fetch the SHA-256. */
-        enum err error = backup_open_own(scratch_file(), &out->backup, problem);
-        if (error == OK) {
-            error = live_history_add(arguments, out->backup, problem);
-        }
-        if (error != ERR_COMPACTED && error != ERR_CLOSED) {
-            return error == OK ? CLI_OK : CLI_FAILED;
-        }
-        fprintf(stderr, "holdfastctl: try %u of %d: %s\n", tries, TRIES_MAX, problem->text);
-        if (tries == TRIES_MAX) {
-            problem_set(
-                problem,
-                "nothing saved. Try again later, or export without history: run snapshot save and pass its file to "
-                "--from");
-            return CLI_FAILED;
-        }
-        source_close(out);
+    const char *folder = NULL;
+    enum cli_exit code = scratch_make(&folder, problem) == OK ? snapshot_fetch(arguments, scratch_file()) : CLI_FAILED;
+    if (code != CLI_OK) {
+        return code;
     }
+    /* The node has checked the rows of its copy, and snapshot_fetch the SHA-256. */
+    return backup_open_own(scratch_file(), &out->backup, problem) == OK ? CLI_OK : CLI_FAILED;
 }
 
 static enum cli_exit open_source(const struct cli_arguments *arguments, struct source *out, struct problem *problem)

@@ -121,16 +121,6 @@ static void take_read(struct multi_actor *a, struct read_request *request)
     }
 }
 
-static void take_snapshot(struct multi_actor *a, struct snapshot_request *request)
-{
-    if (!request->snapshot || snapshot_request_is_export(request)) {
-        multi_export_take(a, request);
-        return;
-    }
-    multi_snapshot_begin(a, request->number);
-    MSG_FREE(request);
-}
-
 static void take_config(struct multi_actor *a, const struct config *config)
 {
     bool interval_differs = config->watch.progress_interval_ms != a->config.watch.progress_interval_ms;
@@ -182,10 +172,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         take_groups(a, (struct client_groups *)m);
         return;
     case MULTI_SNAPSHOT:
-        take_snapshot(a, (struct snapshot_request *)m);
+        multi_export_take(a, (struct snapshot_request *)m);
         return;
     case MULTI_SNAPSHOT_CANCEL:
-        multi_snapshot_cancel(a, ((const struct snapshot_ack *)m)->number);
         multi_export_cancel(a, ((const struct snapshot_ack *)m)->number);
         break;
     case MULTI_SNAPSHOT_ACK:

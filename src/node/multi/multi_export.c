@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_export.c: ExportKeys, which full backups use, and Hash and HashKV in a partitioned cluster.
+ * multi_export.c: Snapshot, ExportKeys, which full backups use, and Hash and HashKV in a partitioned cluster.
  *
  *  1. Find the least watermark of all groups (request/gather.h). If the client has named a revision, it must not be
  *     later.
@@ -11,13 +11,26 @@
  * For an export, the groups only freeze their tables in step 2, so that no later compaction affects it. Instead of
  * step 3, they stream their keys after step 4, one group at a time. A table without checksums cannot be exported, and a
  * new group has none until its first leader has raised the feature level. The export waits for that.
+ *
+ * A snapshot is an export of the history, from the highest compact revision of the frozen tables. Its chunks go to the
+ * snapshot actor of group 0, which merges them into one file (kv_merged) and sends that to the client:
+ *
+ *  5. That actor copies its table, for the members, leases, users and time marks. It does so after step 1, so it knows
+ *     each lease that was granted up to the revision (trap P40).
+ *  6. The groups stream their rows. Below FEATURE_LEVEL_0_6 they stream only their keys.
+ *
+ * The client sees nothing until the file is complete, so a snapshot can begin again at any step. A node builds one at a
+ * time: each may need two slots of group 0, and several could wait for each other's.
  */
 #include "multi_state.h"
 
+#include "feature.h"
 #include "node/request/gather.h"
 
 /* The group may be on another node, which does not report when it has checksums. Each try freezes all tables. */
-#define CHECKSUMS_RETRY_US UINT64_C(250000)
+#define RETRY_US UINT64_C(250000)
+/* How often a snapshot begins again because it has lost a replica in step 5 or 6. */
+#define SNAPSHOT_RESTARTS_MAX 8
 
 /* One group's share of step 2. CLIENT_SNAPSHOT answers its request. */
 struct hash_part {
@@ -28,10 +41,10 @@ struct hash_part {
 
 struct multi_export {
     struct snapshot_request *request;
-    struct gather watermarks;    /* of steps 1 and 4 */
-    struct deadline deadline;    /* for the answers of `watermarks` */
-    struct deadline retry;       /* set while an export waits for checksums */
-    uint64_t checksums_until_us; /* when it stops waiting for them; 0: it has not waited */
+    struct gather watermarks;  /* of steps 1 and 4 */
+    struct deadline deadline;  /* for the answers of `watermarks` */
+    struct deadline retry;     /* set during a pause before step 1 */
+    uint64_t retries_until_us; /* when it gives up; 0: it has not paused */
     unsigned tries;
     uint64_t map_version; /* of the map at step 1; 0: keys were switching to another group */
     int64_t revision;     /* of step 1 */
@@ -44,20 +57,51 @@ struct multi_export {
     struct hash_part *streaming;
     uint64_t owed_bytes; /* of its chunks, which the client has not acknowledged */
     uint64_t old_bytes;  /* likewise, of earlier groups */
+
+    /* A snapshot. */
+    struct request fill; /* open from step 5 on */
+    int64_t compact_revision;
+    bool has_history;
+    unsigned restarts;
 };
 
-/* Forget step 2. The snapshot actors need not answer. */
+static bool is_snapshot(const struct multi_export *h)
+{
+    return h->request->snapshot && !snapshot_request_is_export(h->request);
+}
+
+static void cancel(struct actor *apply, uint64_t number)
+{
+    struct snapshot_ack *m = MSG_NEW(struct snapshot_ack, APPLY_SNAPSHOT_CANCEL, NULL);
+    m->number = number;
+    ACTOR_SEND(apply, m);
+}
+
+/* Cancels the file that group 0 builds or sends for this call, if there is one. */
+static void cancel_file(const struct multi_actor *a, uint64_t number)
+{
+    const struct group_actors *first = routes_find(&a->routes, GROUP_DEFAULT);
+    if (first != NULL) {
+        cancel(first->apply, number);
+    }
+}
+
+/* Forget step 2 and the later ones. The snapshot actors need not answer. */
 static void parts_drop(struct multi_actor *a, struct multi_export *h)
 {
+    if (h->fill.id != 0) {
+        cancel_file(a, h->request->number);
+        request_forget(&a->requester, &h->fill);
+    }
     for (size_t i = 0; i < h->part_count; i++) {
         if (h->parts[i].request.id != 0) {
-            struct snapshot_ack *cancel = MSG_NEW(struct snapshot_ack, APPLY_SNAPSHOT_CANCEL, NULL);
-            cancel->number = h->parts[i].request.id;
-            ACTOR_SEND(h->parts[i].apply, cancel);
+            cancel(h->parts[i].apply, h->parts[i].request.id);
             request_forget(&a->requester, &h->parts[i].request);
         }
     }
     h->part_count = 0;
+    h->streaming = NULL;
+    h->owed_bytes = h->old_bytes = 0;
 }
 
 /* Frees the hash. It sends no message, so it also works when the groups' actors are gone. */
@@ -65,6 +109,10 @@ static void release(struct multi_actor *a, struct multi_export *h)
 {
     for (size_t i = 0; i < h->part_count; i++) {
         request_forget(&a->requester, &h->parts[i].request);
+    }
+    request_forget(&a->requester, &h->fill);
+    if (a->snapshot == h) {
+        a->snapshot = NULL;
     }
     gather_free(&h->watermarks);
     deadlines_clear(&a->deadlines, &h->deadline);
@@ -87,6 +135,39 @@ static void conclude(struct multi_actor *a, struct multi_export *h, enum err err
     release(a, h);
 }
 
+/* Begins again at step 1 after a pause, or fails with the error if the retries have lasted for a request timeout.
+ * Adding checksums to a large table from holdfast 0.2 takes longer than that. */
+static void retry_later(struct multi_actor *a, struct multi_export *h, enum err error)
+{
+    if (h->retries_until_us == 0) {
+        h->retries_until_us = multi_timeout_us(a);
+    }
+    if (a->now_us >= h->retries_until_us) {
+        conclude(a, h, error);
+        return;
+    }
+    gather_cancel(&h->watermarks);
+    deadlines_clear(&a->deadlines, &h->deadline);
+    parts_drop(a, h);
+    deadlines_set(&a->deadlines, &h->retry, a->now_us + RETRY_US);
+}
+
+/* A snapshot outlasts a compaction, and a change of the groups or their replicas. */
+static void fail(struct multi_actor *a, struct multi_export *h, enum err error)
+{
+    bool is_transient = error == ERR_LEADER_CHANGED || error == ERR_NO_LEADER || error == ERR_MOVED ||
+                        error == ERR_STOPPED || error == ERR_COMPACTED;
+    if (h->fill.id != 0) {
+        h->restarts++;
+        h->retries_until_us = 0;
+    }
+    if (is_snapshot(h) && is_transient && h->restarts <= SNAPSHOT_RESTARTS_MAX) {
+        retry_later(a, h, error);
+    } else {
+        conclude(a, h, error);
+    }
+}
+
 static void take_watermarks(void *self, struct gather *gather, const struct client_reply *failed);
 
 static void ask_watermarks(struct multi_actor *a, struct multi_export *h)
@@ -100,7 +181,7 @@ static void ask_watermarks(struct multi_actor *a, struct multi_export *h)
         all = gather_add(&h->watermarks, routes_find(&a->routes, map->items[i].group));
     }
     if (!all) { /* the map, or the actors of one of its groups, have not arrived yet */
-        conclude(a, h, ERR_LEADER_CHANGED);
+        fail(a, h, ERR_LEADER_CHANGED);
         return;
     }
     if (h->part_count == 0) {
@@ -113,11 +194,11 @@ static void ask_watermarks(struct multi_actor *a, struct multi_export *h)
 /* Begin again at step 1, or fail with the error if that has happened too often. */
 static void repeat(struct multi_actor *a, struct multi_export *h, enum err error)
 {
-    if (h->tries++ < GATHER_TRIES_MAX) {
+    if (!is_snapshot(h) && h->tries++ < GATHER_TRIES_MAX) {
         parts_drop(a, h);
         ask_watermarks(a, h);
     } else {
-        conclude(a, h, error);
+        fail(a, h, error);
     }
 }
 
@@ -127,7 +208,7 @@ static void ask_hashes(struct multi_actor *a, struct multi_export *h, int64_t re
     for (size_t i = 0; i < map->count; i++) {
         const struct group_actors *group = routes_find(&a->routes, map->items[i].group);
         if (group == NULL) {
-            conclude(a, h, ERR_LEADER_CHANGED);
+            fail(a, h, ERR_LEADER_CHANGED);
             return;
         }
         struct hash_part *p = &h->parts[h->part_count++];
@@ -145,7 +226,7 @@ static void ask_hashes(struct multi_actor *a, struct multi_export *h, int64_t re
     h->waiting = h->part_count;
 }
 
-/* ---- the stream of an export ------------------------------------------------------------------------- */
+/* ---- the stream of an export or snapshot ------------------------------------------------------------- */
 
 static void acknowledge(const struct hash_part *p, uint64_t bytes)
 {
@@ -156,47 +237,73 @@ static void acknowledge(const struct hash_part *p, uint64_t bytes)
     ACTOR_SEND(p->snapshot, m);
 }
 
-static void stream_part(struct multi_actor *a, struct multi_export *h, struct hash_part *p)
+/* Step 5. */
+static void ask_for_file(struct multi_actor *a, struct multi_export *h)
 {
-    if (p == h->parts + h->part_count) {
-        conclude(a, h, OK);
-        return;
-    }
-    h->streaming = p;
-    h->old_bytes += h->owed_bytes;
-    h->owed_bytes = 0;
-    acknowledge(p, 0);
+    struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
+    ASSERT(a->snapshot == h && h->compact_revision <= h->revision);
+    h->has_history = a->state != NULL && a->state->feature_level >= FEATURE_LEVEL_0_6;
+    m->number = h->request->number;
+    m->snapshot = true;
+    m->fill_id = request_open(&a->requester, &h->fill);
+    ACTOR_SEND(routes_find(&a->routes, GROUP_DEFAULT)->apply, m);
 }
 
-/* Begins again at step 1 after a pause. Adding checksums to a large table from holdfast 0.2 outlasts the limit. */
-static void await_checksums(struct multi_actor *a, struct multi_export *h)
+/* Takes the content, which is empty after the last group. */
+static void fill_file(const struct multi_actor *a, const struct multi_export *h, struct bytes content)
 {
-    ASSERT(h->streaming == NULL && !deadline_is_set(&h->deadline));
-    if (h->checksums_until_us == 0) {
-        h->checksums_until_us = multi_timeout_us(a);
+    struct snapshot_fill *m = MSG_NEW(struct snapshot_fill, SNAPSHOT_FILL, release_snapshot_fill);
+    m->number = h->request->number;
+    m->revision = h->revision;
+    m->compact_revision = h->compact_revision;
+    m->has_history = h->has_history;
+    m->last = content.size == 0;
+    m->content = content;
+    ACTOR_SEND(routes_find(&a->routes, GROUP_DEFAULT)->snapshot, m);
+}
+
+static void stream_part(struct multi_actor *a, struct multi_export *h, struct hash_part *p)
+{
+    if (p < h->parts + h->part_count) {
+        h->streaming = p;
+        h->old_bytes += h->owed_bytes;
+        h->owed_bytes = 0;
+        acknowledge(p, h->has_history ? (uint64_t)MAX(h->compact_revision, INT64_C(1)) : 0); /* history_from */
+    } else if (is_snapshot(h)) {
+        fill_file(a, h, (struct bytes){0});
+        release(a, h);
+    } else {
+        conclude(a, h, OK);
     }
-    if (a->now_us >= h->checksums_until_us) {
-        conclude(a, h, ERR_NOT_AGREED);
-        return;
+}
+
+static void begin(struct multi_actor *a, struct multi_export *h)
+{
+    if (is_snapshot(h) && a->snapshot == NULL) {
+        a->snapshot = h;
     }
-    parts_drop(a, h);
-    deadlines_set(&a->deadlines, &h->retry, a->now_us + CHECKSUMS_RETRY_US);
+    if (is_snapshot(h) && a->snapshot != h) {
+        deadlines_set(&a->deadlines, &h->retry, a->now_us + RETRY_US);
+    } else {
+        ask_watermarks(a, h);
+    }
 }
 
 static void on_retry(void *self, struct deadline *d)
 {
-    ask_watermarks(self, CONTAINER_OF(d, struct multi_export, retry));
+    begin(self, CONTAINER_OF(d, struct multi_export, retry));
 }
 
 static void on_chunk(struct multi_actor *a, struct hash_part *p, struct client_snapshot *m)
 {
     struct multi_export *h = p->hash;
     if (m->error == ERR_NOT_AGREED && h->waiting > 0) {
-        await_checksums(a, h);
+        retry_later(a, h, m->error);
     } else if (m->error != OK) {
-        conclude(a, h, m->error);
+        fail(a, h, m->error);
     } else if (h->streaming == NULL) {
         ASSERT(h->waiting > 0);
+        h->compact_revision = MAX(m->hash.compact_revision, h->compact_revision);
         if (--h->waiting == 0) {
             ask_watermarks(a, h);
         }
@@ -205,19 +312,28 @@ static void on_chunk(struct multi_actor *a, struct hash_part *p, struct client_s
         request_forget(&a->requester, &p->request);
         stream_part(a, h, p + 1);
     } else {
-        ASSERT(p == h->streaming);
-        struct client_snapshot *chunk = answer_snapshot_new(h->request->number, OK);
+        ASSERT(p == h->streaming && m->content.size > 0);
         h->owed_bytes += m->content.size;
-        chunk->content = m->content;
+        if (is_snapshot(h)) {
+            fill_file(a, h, m->content);
+        } else {
+            struct client_snapshot *chunk = answer_snapshot_new(h->request->number, OK);
+            chunk->content = m->content;
+            answer_send(a->links, chunk->number, &chunk->base);
+        }
         m->content = (struct bytes){0};
-        answer_send(a->links, chunk->number, &chunk->base);
     }
 }
 
 void multi_export_ack(struct multi_actor *a, const struct snapshot_ack *m)
 {
-    struct multi_export *h = id_map_find(&a->exports, m->number);
+    bool is_of_file = a->snapshot != NULL && a->snapshot->fill.id == m->number;
+    struct multi_export *h = is_of_file ? a->snapshot : id_map_find(&a->exports, m->number);
     if (h == NULL) {
+        return;
+    }
+    if (is_of_file && h->streaming == NULL) {
+        stream_part(a, h, h->parts);
         return;
     }
     ASSERT(h->streaming != NULL && m->bytes <= h->old_bytes + h->owed_bytes);
@@ -236,14 +352,17 @@ static void take_watermarks(void *self, struct gather *gather, const struct clie
     int64_t wanted = h->request->hash_revision;
     deadlines_clear(&a->deadlines, &h->deadline);
     if (failed != NULL) {
-        conclude(a, h, request_error(failed));
+        fail(a, h, request_error(failed));
     } else if (wanted > gather_least_revision(gather)) {
         conclude(a, h, ERR_FUTURE_REVISION);
     } else if (h->part_count == 0) {
         h->revision = gather_least_revision(gather);
+        h->compact_revision = MIN(a->compacted, h->revision); /* a group defers it during a split or merge */
         ask_hashes(a, h, wanted > 0 ? wanted : h->revision);
     } else if (gather_map_version(gather) > h->map_version) {
         repeat(a, h, ERR_LEADER_CHANGED);
+    } else if (is_snapshot(h)) {
+        ask_for_file(a, h);
     } else if (snapshot_request_is_export(h->request)) {
         stream_part(a, h, h->parts);
     } else {
@@ -263,7 +382,7 @@ void multi_export_take(struct multi_actor *a, struct snapshot_request *request)
     h->deadline.expired = expired;
     h->retry.expired = on_retry;
     id_map_add(&a->exports, request->number, h);
-    ask_watermarks(a, h);
+    begin(a, h);
 }
 
 void multi_export_answer(struct multi_actor *a, struct client_snapshot *m)
@@ -274,7 +393,7 @@ void multi_export_answer(struct multi_actor *a, struct client_snapshot *m)
     }
     struct hash_part *p = CONTAINER_OF(request, struct hash_part, request);
     struct multi_export *h = p->hash;
-    if (snapshot_request_is_export(h->request)) {
+    if (h->request->snapshot) {
         on_chunk(a, p, m);
         return;
     }
@@ -295,6 +414,8 @@ void multi_export_cancel(struct multi_actor *a, uint64_t number)
     if (h != NULL) {
         parts_drop(a, h);
         release(a, h);
+    } else {
+        cancel_file(a, number);
     }
 }
 

@@ -121,12 +121,6 @@ void multi_job_scan(struct multi_actor *a, struct multi_job *job, uint32_t group
     buffer_free(&body);
 }
 
-uint64_t multi_job_expect(struct multi_job *job, uint64_t until_us, multi_job_fn *then)
-{
-    prepare(job, ROUTE_MULTI, until_us, then);
-    return kept_request_expect(&job->kept);
-}
-
 void multi_job_wait(struct multi_actor *a, struct multi_job *job, uint64_t wait_us, multi_job_fn *then)
 {
     prepare(job, ROUTE_MULTI, 0, then);
@@ -177,7 +171,6 @@ void multi_job_end(struct multi_actor *a, struct multi_job *job)
     msg_free_base(&job->request);
     result_free(&job->result);
     result_free(&job->held);
-    read_cursor_free(&job->cursor);
     mem_free(job);
 }
 
@@ -200,6 +193,5 @@ void multi_jobs_free(struct multi_actor *a)
         multi_job_end(a, job);
     }
     id_map_free(&a->expiries);
-    id_map_free(&a->snapshots);
     auto_compact_free(&a->auto_compact);
 }

@@ -6,7 +6,6 @@
  *   multi_write.c      a write whose group does not know its lease yet
  *   multi_lease.c      ends of leases, and the keys of a lease
  *   multi_compact.c    a client's compaction
- *   multi_snapshot.c   a snapshot of all groups
  *   multi_transfer.c   carries out the split or merge of the map
  *   multi_upkeep.c     automatic compaction and automatic split
  */
@@ -16,7 +15,6 @@
 #include "multi_state.h"
 
 #include "node/request/kept_request.h"
-#include "node/request/read_cursor.h"
 
 #define MULTI_JOBS_MAX 65536
 /* The wait before a job asks again after ERR_OVERLOAD, which says that the group is writing or scanning kv.db. */
@@ -41,8 +39,7 @@ struct multi_job {
     struct msg *request; /* of its client; owned, may be NULL */
     /* The result of the last answer; NULL: it had none. To keep it, move it away and set this field to NULL. */
     struct result *result;
-    struct result *held;        /* a result that the job's own code wants to keep; freed with the job */
-    struct read_cursor *cursor; /* for a read in parts; also freed with the job */
+    struct result *held; /* a result that the job's own code wants to keep; freed with the job */
 };
 
 /* Whether a job can begin for a client. ERR_MOVED: there is no map yet. ERR_OVERLOAD: there are too many jobs. */
@@ -59,13 +56,11 @@ void multi_job_propose(struct multi_job *job, uint32_t group, const struct comma
 void multi_job_read(struct multi_job *job, uint32_t group, const struct query *query, uint64_t until_us,
                     multi_job_fn *then);
 /* Asks the replica that this node reads the group from to scan its kv.db. Rows that a damaged page hides would be
- * missing for good in another group or a backup. `then` gets ERR_OVERLOAD while the scan runs; ask again. */
+ * missing for good in another group. `then` gets ERR_OVERLOAD while the scan runs; ask again. */
 void multi_job_scan(struct multi_actor *a, struct multi_job *job, uint32_t group, multi_job_fn *then);
 /* Proposes the next version of the map, which is freed. */
 void multi_job_propose_map(struct multi_actor *a, struct multi_job *job, struct partition_map *next,
                            multi_job_fn *then);
-/* Opens job->kept.request for a message that the caller sends, and returns its id. It is not sent again. */
-uint64_t multi_job_expect(struct multi_job *job, uint64_t until_us, multi_job_fn *then);
 /* Calls `then` after wait_us, or earlier if a new map of partitions comes. */
 void multi_job_wait(struct multi_actor *a, struct multi_job *job, uint64_t wait_us, multi_job_fn *then);
 
@@ -87,8 +82,6 @@ void multi_write_take(struct multi_actor *a, struct raft_propose *request);
 void multi_lease_end(struct multi_actor *a, struct raft_propose *request);
 void multi_lease_keys(struct multi_actor *a, struct read_request *request);
 void multi_compact_take(struct multi_actor *a, struct raft_propose *request);
-void multi_snapshot_begin(struct multi_actor *a, uint64_t number);
-void multi_snapshot_cancel(struct multi_actor *a, uint64_t number);
 /* These begin their job if it is needed and does not run. */
 void multi_transfer_start(struct multi_actor *a);
 void multi_upkeep_start(struct multi_actor *a);

@@ -6,8 +6,8 @@
  *   multi_read.h    ranges, and transactions that only read
  *   multi_commit.c  transactions and range deletes that write: two-phase commit
  *   multi_watch.h   watches
- *   multi_export.c  exports and hashes of all keys
- *   multi_job.h     work that asks one group after the other: leases, compaction, snapshots, split and merge
+ *   multi_export.c  snapshots, exports and hashes of all keys
+ *   multi_job.h     work that asks one group after the other: leases, compaction, split and merge
  *
  * All of them send their requests to the groups with node/request/request.h.
  */
@@ -59,8 +59,9 @@ struct multi_actor {
     struct routes routes;
     struct requester requester;
     struct deadlines deadlines;
-    struct id_map reads;   /* struct multi_read by the id of the request that began it */
-    struct id_map exports; /* struct multi_export by the number of the client's call */
+    struct id_map reads;           /* struct multi_read by the id of the request that began it */
+    struct id_map exports;         /* struct multi_export by the number of the client's call */
+    struct multi_export *snapshot; /* the one of them that builds a snapshot; NULL: none */
 
     struct watch_table table;                          /* of struct multi_stream and struct multi_watcher */
     struct id_map parts;                               /* struct multi_part by the number of its stream */
@@ -88,8 +89,7 @@ struct multi_actor {
     struct multi_job *transfer, *upkeep; /* the jobs of multi_transfer.c and multi_upkeep.c; NULL: not running */
     struct lease_batch *lease_batches;
     struct auto_compact auto_compact;
-    struct id_map expiries;  /* jobs by the id of their lease */
-    struct id_map snapshots; /* jobs by the number of the client's call */
+    struct id_map expiries; /* jobs by the id of their lease */
 };
 
 /* ---- multi_actor.c ------------------------------------------------------------------------------------- */
@@ -101,11 +101,11 @@ uint64_t multi_timeout_us(const struct multi_actor *a);
 
 /* ---- multi_export.c ------------------------------------------------------------------------------------ */
 
-/* APPLY_SNAPSHOT for a hash or an export; the message moves. */
+/* APPLY_SNAPSHOT for a snapshot, an export or a hash; the message moves. */
 void multi_export_take(struct multi_actor *a, struct snapshot_request *request);
 /* CLIENT_SNAPSHOT of a group's snapshot actor. It may take the content. */
 void multi_export_answer(struct multi_actor *a, struct client_snapshot *m);
-/* The client has sent chunks of an export. */
+/* The client has sent chunks of an export, or group 0 has stored those of a snapshot. */
 void multi_export_ack(struct multi_actor *a, const struct snapshot_ack *m);
 /* The client has gone. */
 void multi_export_cancel(struct multi_actor *a, uint64_t number);

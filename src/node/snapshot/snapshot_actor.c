@@ -163,6 +163,7 @@ static void stop(void *self, uint64_t now_us)
 {
     struct snapshot_actor *a = self;
     UNUSED(now_us);
+    snapshot_outgoing_stop(a->outgoing);
     snapshot_outgoing_remove_unused(a->outgoing);
     snapshot_slot_remove_unused(&a->hash.slot);
     table_scan_stop(&a->scan);

@@ -9,9 +9,11 @@
  *       SNAPSHOT_INSTALL, a received snapshot is in use now
  *       from flush: SNAPSHOT_FROZEN
  *       from clients: SNAPSHOT_ACK
+ *       from multi: SNAPSHOT_FILL
  *       from raft: SNAPSHOT_GO and SNAPSHOT_STOP for a member's copy; SNAPSHOT_CHUNK, SNAPSHOT_DISCARD and
  *       SNAPSHOT_ABANDON for a received one; SNAPSHOT_SCAN
  * Out   to clients: CLIENT_SNAPSHOT
+ *       to multi: SNAPSHOT_ACK
  *       to flush: FLUSH_FREEZE, FLUSH_THAW
  *       to raft: RAFT_SNAPSHOT_READY, RAFT_SNAPSHOT_CHUNK, RAFT_CHUNK_TAKEN, RAFT_INSTALLED, RAFT_SCANNED, RAFT_HASHED
  */

@@ -43,6 +43,7 @@ struct receiver {
     struct {
         struct kv_export_settings settings; /* revision 0: the receiver gets the file */
         struct kv_export *keys;             /* once the table is frozen */
+        bool has_history;
         uint64_t bytes_per_second;
         struct pacer pacer;
     } export;
@@ -197,20 +198,24 @@ static bool slot_work(struct snapshot_outgoing *o, struct snapshot_slot *slot, u
 
 /* ---- exports -------------------------------------------------------------------------------------- */
 
-/* pairs NULL: the end of the stream. Returns the size of the chunk. */
-static size_t export_send(struct snapshot_outgoing *o, const struct receiver *r, const struct result *pairs)
+/* Takes the content, which is empty only at the end of the stream. */
+static void export_send(struct snapshot_outgoing *o, const struct receiver *r, struct bytes content)
+{
+    struct client_snapshot *m = answer_snapshot_new(r->number, OK);
+    m->hash.revision = r->export.settings.revision;
+    m->hash.compact_revision = kv_export_compact_revision(r->export.keys);
+    m->last = content.size == 0;
+    m->content = content;
+    answer_send(o->links, m->number, &m->base);
+}
+
+static struct bytes encode_pairs(const struct result *pairs)
 {
     const struct range_piece piece = {.pairs = pairs};
-    struct client_snapshot *m = answer_snapshot_new(r->number, OK);
-    size_t size = pairs != NULL ? rpc_range_stream_size(&piece) : 0;
-    m->hash.revision = r->export.settings.revision;
-    m->last = pairs == NULL;
-    if (!m->last) {
-        m->content = (struct bytes){.data = mem_alloc(size), .size = size};
-        rpc_range_stream_write(&piece, m->content.data);
-    }
-    answer_send(o->links, m->number, &m->base);
-    return size;
+    size_t size = rpc_range_stream_size(&piece);
+    struct bytes content = {.data = mem_alloc(size), .size = size};
+    rpc_range_stream_write(&piece, content.data);
+    return content;
 }
 
 static void export_begin(struct snapshot_outgoing *o, struct receiver *r)
@@ -220,27 +225,51 @@ static void export_begin(struct snapshot_outgoing *o, struct receiver *r)
         receiver_reject(o, r, error);
     } else if (r->export.settings.at_watermark) {
         r->window_bytes = 0;
-        (void)export_send(o, r, &(struct result){0});
+        export_send(o, r, encode_pairs(&(struct result){0}));
     }
 }
 
-/* Reads a slice, if one is left, and sends its keys. Without keys, it sends an empty chunk now and then. */
-static void export_slice(struct snapshot_outgoing *o, struct receiver *r, uint64_t now_us)
+/* Reads a slice, if one is left. *content stays empty if it has no keys, unless `shows_life`. */
+static enum err read_keys(struct kv_export *e, bool shows_life, struct bytes *content, uint64_t *read_bytes)
 {
     struct result *pairs = result_create();
+    enum err error = kv_export_is_done(e) ? OK : kv_export_step(e, pairs, read_bytes);
+    if (error == OK && (pairs->kv_count > 0 || shows_life)) {
+        *content = encode_pairs(pairs);
+    }
+    result_free(&pairs);
+    return error;
+}
+
+/* Likewise. It need not show life, because the client of a snapshot does not see these chunks. */
+static enum err read_history(struct kv_export *e, struct bytes *content, uint64_t *read_bytes)
+{
+    struct buffer rows = {0};
+    enum err error = kv_export_is_done(e) ? OK : kv_export_history_step(e, &rows, read_bytes);
+    if (error == OK && rows.size > 0) {
+        *content = bytes_copy(view_of(rows.data, rows.size));
+    }
+    buffer_free(&rows);
+    return error;
+}
+
+static void export_slice(struct snapshot_outgoing *o, struct receiver *r, uint64_t now_us)
+{
+    struct bytes content = {0};
     uint64_t read_bytes = 0;
-    enum err error = kv_export_is_done(r->export.keys) ? OK : kv_export_step(r->export.keys, pairs, &read_bytes);
+    enum err error = r->export.has_history
+                         ? read_history(r->export.keys, &content, &read_bytes)
+                         : read_keys(r->export.keys, now_us >= r->told_us + EXPORT_ALIVE_US, &content, &read_bytes);
     if (error != OK) {
-        result_free(&pairs);
         slot_fail(o, r->slot, error);
         return;
     }
     pacer_charge(&r->export.pacer, read_bytes, r->export.bytes_per_second, rate_limits, now_us);
-    if (pairs->kv_count > 0 || now_us >= r->told_us + EXPORT_ALIVE_US) {
-        r->outstanding += export_send(o, r, pairs);
+    if (content.size > 0) {
+        r->outstanding += content.size;
         r->told_us = now_us;
+        export_send(o, r, content);
     }
-    result_free(&pairs);
 }
 
 static void export_end(struct snapshot_outgoing *o, struct receiver *r)
@@ -253,7 +282,7 @@ static void export_end(struct snapshot_outgoing *o, struct receiver *r)
         receiver_reject(o, r, ERR_CORRUPT);
         return;
     }
-    (void)export_send(o, r, NULL);
+    export_send(o, r, (struct bytes){0});
     receiver_end(r);
 }
 
@@ -476,23 +505,30 @@ void snapshot_outgoing_on_frozen(struct snapshot_outgoing *o, const struct snaps
     }
 }
 
-/* After an error, the multi actor tells the client and cancels the snapshot. */
 void snapshot_outgoing_on_fill(struct snapshot_outgoing *o, const struct snapshot_fill *m)
 {
     const struct receiver *r = receiver_find(o, m->number, 0);
-    bool has_slot = r != NULL && r->slot != NULL;
-    answer_error(o->links, m->request_id, has_slot ? snapshot_slot_fill(r->slot, m->part) : ERR_STOPPED);
+    enum err error = r != NULL ? snapshot_slot_fill(r->slot, m) : OK;
+    if (error != OK) {
+        slot_fail(o, r->slot, error);
+    }
 }
 
 void snapshot_outgoing_on_ack(struct snapshot_outgoing *o, const struct snapshot_ack *m, uint64_t now_us)
 {
     struct receiver *r = receiver_find(o, m->number, 0);
-    if (is_served(r)) {
+    if (!is_served(r)) {
+        return;
+    }
+    if (is_export(r) && r->window_bytes == 0 && m->history_from != 0) {
+        r->export.has_history = true;
+        kv_export_want_history(r->export.keys, m->history_from);
+    } else {
         ASSERT(m->bytes <= r->outstanding);
         r->outstanding -= m->bytes;
-        r->window_bytes = CLIENT_WINDOW_BYTES;
-        r->heard_us = now_us;
     }
+    r->window_bytes = CLIENT_WINDOW_BYTES;
+    r->heard_us = now_us;
 }
 
 /* The member may have more than was read so far, if it resumes a transfer. */
@@ -534,6 +570,15 @@ void snapshot_outgoing_set_rate(struct snapshot_outgoing *o, uint64_t bytes_per_
         o->members = (struct pacer){0}; /* the debt from a very low rate would delay the new one */
     }
     o->bytes_per_second = bytes_per_second;
+}
+
+void snapshot_outgoing_stop(struct snapshot_outgoing *o)
+{
+    for (struct receiver *r = o->receivers; r < o->receivers + RECEIVERS_MAX; r++) {
+        if (r->export.settings.at_watermark) {
+            receiver_reject(o, r, ERR_LEADER_CHANGED);
+        }
+    }
 }
 
 void snapshot_outgoing_remove_unused(struct snapshot_outgoing *o)

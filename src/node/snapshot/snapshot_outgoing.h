@@ -2,7 +2,7 @@
 /*
  * snapshot_outgoing.h: the part of the snapshot actor that streams kv.db to clients and members. All receivers that
  * waited when a snapshot began share its slot (snapshot_slots.h), and each reads at its own pace. An *export*
- * (kv_export.h) streams the keys instead of the file, and has a slot to itself.
+ * (kv_export.h) streams the keys or their history instead of the file, and has a slot to itself.
  *
  * Invariants
  *  1. A receiver gets a snapshot that began after its request.
@@ -27,6 +27,8 @@ struct snapshot_outgoing;
 struct snapshot_outgoing *snapshot_outgoing_create(const struct node_actors *links, const char *data_dir,
                                                    struct table_scan *scan);
 void snapshot_outgoing_destroy(struct snapshot_outgoing *o);
+/* Rejects the exports of the multi actor, which would otherwise wait for a replica that has stopped. */
+void snapshot_outgoing_stop(struct snapshot_outgoing *o);
 /* Removes the files of all slots that have no receiver. Call it at the start and the stop of the actor. */
 void snapshot_outgoing_remove_unused(struct snapshot_outgoing *o);
 /* The limit for all members together; 0: none. */

@@ -2,6 +2,7 @@
 /* snapshot_slots.c: see snapshot_slots.h. */
 #include "snapshot_slots.h"
 
+#include "api/rpc/rpc_backup.h"
 #include "kv_check.h"
 #include "node/request/answers.h"
 
@@ -46,6 +47,15 @@ enum err snapshot_slot_frozen(struct snapshot_slot *s, const struct snapshot_fro
     return kv_merged_begin(s->data_dir, s->number, s->snapshot, &s->merged);
 }
 
+/* taken_bytes: of the last SNAPSHOT_FILL. */
+static void ask_for_fill(const struct snapshot_slot *s, uint64_t taken_bytes)
+{
+    struct snapshot_ack *m = MSG_NEW(struct snapshot_ack, SNAPSHOT_ACK, NULL);
+    m->number = s->fill_id;
+    m->bytes = taken_bytes;
+    answer_send(s->links, m->number, &m->base);
+}
+
 static enum err copy_slice(struct snapshot_slot *s)
 {
     bool done = false;
@@ -54,7 +64,7 @@ static enum err copy_slice(struct snapshot_slot *s)
         kv_snapshot_close(&s->snapshot);
         tell_flush(s, FLUSH_THAW);
         s->state = SLOT_FILLING;
-        answer_error(s->links, s->fill_id, OK);
+        ask_for_fill(s, 0);
     }
     return error;
 }
@@ -99,11 +109,31 @@ enum err snapshot_slot_work(struct snapshot_slot *s, bool hurry, uint64_t now_us
     return OK;
 }
 
-enum err snapshot_slot_fill(struct snapshot_slot *s, const struct result *part)
+static enum err fill_keys(struct snapshot_slot *s, const struct snapshot_fill *m)
 {
-    enum err error = s->state == SLOT_FILLING ? kv_merged_fill(s->merged, part) : ERR_STOPPED;
-    if (error == OK && !part->partial) {
+    struct result *part = result_create();
+    part->revision = m->revision;
+    part->partial = !m->last;
+    enum err error = rpc_exported_keys_decode(bytes_view(&m->content), part);
+    if (error == OK) {
+        error = kv_merged_fill(s->merged, part);
+    }
+    result_free(&part);
+    return error;
+}
+
+enum err snapshot_slot_fill(struct snapshot_slot *s, const struct snapshot_fill *m)
+{
+    const struct kv_merged_history history = {.revision = m->revision,
+                                              .compact_revision = m->compact_revision,
+                                              .rows = bytes_view(&m->content),
+                                              .last = m->last};
+    ASSERT(s->state == SLOT_FILLING);
+    enum err error = m->has_history ? kv_merged_fill_history(s->merged, &history) : fill_keys(s, m);
+    if (error == OK && m->last) {
         s->state = SLOT_READY;
+    } else if (error == OK) {
+        ask_for_fill(s, m->content.size);
     }
     return error;
 }

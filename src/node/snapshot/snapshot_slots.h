@@ -37,8 +37,8 @@ void snapshot_slot_begin(struct snapshot_slot *s, uint64_t fill_id, uint64_t now
 MUST_USE enum err snapshot_slot_frozen(struct snapshot_slot *s, const struct snapshot_frozen *m);
 /* Copies or verifies a slice. hurry: a receiver waits for the verification. *more: call again at once. */
 MUST_USE enum err snapshot_slot_work(struct snapshot_slot *s, bool hurry, uint64_t now_us, bool *more);
-/* ERR_STOPPED: the slot does not wait for keys. */
-MUST_USE enum err snapshot_slot_fill(struct snapshot_slot *s, const struct result *part);
+/* For a slot that is FILLING. Also ERR_MALFORMED. */
+MUST_USE enum err snapshot_slot_fill(struct snapshot_slot *s, const struct snapshot_fill *m);
 
 /* For a slot that is READY. */
 const struct kv_snapshot_facts *snapshot_slot_facts(const struct snapshot_slot *s);

@@ -19,6 +19,15 @@ PARTITIONS = ('partitions = ({ name = "low"; to = "b"; }, { name = "middle"; fro
               ' { name = "high"; from = "m"; });')
 
 
+def by_partition(seen):
+    """A snapshot keeps the order of a partition's events within a revision, but not the order of the partitions."""
+    def place(event):
+        key, _, _, revision = event[1][:4]
+        return revision, key >= b"b", key >= b"m"
+    return {name: sorted(value, key=place) if name.startswith("watch") and isinstance(value[0], tuple) else value
+            for name, value in seen.items()}
+
+
 def apart_from_partitions(client):
     """Partitions use up revisions, and change the order of the events within one revision."""
     seen = moving.everything(client) | {"revision": 0}
@@ -103,7 +112,7 @@ class Partitions(moving.MoveTest):
     def there_and_same(self, ours):
         server = self.etcd(self.export(ours))
         back = self.client(server.address, bool(ours.token))
-        self.same(moving.everything(back), moving.everything(ours))
+        self.same(by_partition(moving.everything(back)), moving.everything(ours))
         login = ["--user", "root:" + users.password("root")] if ours.token else []
         code, out, err = e2e.run([e2e.HOLDFASTCTL, "compare", ours.address, back.address, *login])
         self.assertEqual(code, 0, out + err)
@@ -134,7 +143,7 @@ class Partitions(moving.MoveTest):
         deleted = ours.delete(b"\0", b"\0").header.revision
         moving.compact(ours, deleted)
         back = self.client(self.etcd(self.export(ours)).address, True)
-        self.assertEqual(list(self.first_answer(back, deleted).events), list(self.first_answer(ours, deleted).events))
+        self.assertCountEqual(self.first_answer(back, deleted).events, self.first_answer(ours, deleted).events)
 
         cluster["n1"].terminate()
         shutil.copy(os.path.join(cluster["n1"].group_dir, "kv.db"), self.path("group"))
@@ -152,16 +161,30 @@ class Partitions(moving.MoveTest):
         self.assertEqual([event.kv.key for event in self.first_answer(back, written + 1).events], [b"a"])
         moving.compact(back, revision + 1)
 
-    def test_a_backup_and_a_cluster_without_history(self):
-        """They lack the last deletion, so the export must cancel a watch that would miss it."""
+    def test_a_backup_and_the_cluster_restored_from_it_keep_the_history(self):
         ours = self.client(self.cluster(2, PARTITIONS).start()["n2"].client_address)
+        moving.write_history(ours, random.Random(SEED), 40)
+        backup = self.save(ours)
+        self.snapshot("export", "--etcd", self.path("out"), "--from", backup)
+        self.same(by_partition(moving.history(self.client(self.etcd(self.path("out")).address))), moving.history(ours))
+        restored = self.client(self.holdfast(backup, "--bump-revision", "0").client_address)
+        self.same(moving.history(restored) | {"revision": 0}, moving.history(ours) | {"revision": 0})
+
+    def test_a_backup_and_a_cluster_without_history(self):
+        """A salvaged file lacks the last deletion, so the export must cancel a watch that would miss it."""
+        cluster, backup = self.cluster(1, PARTITIONS).start(), self.path("salvaged")
+        ours = self.client(cluster["n1"].client_address)
         moving.write_history(ours, random.Random(SEED), 20)
-        deleted, backup = ours.delete(moving.LAST).header.revision, self.save(ours)
+        deleted = ours.delete(moving.LAST).header.revision
+        wanted = moving.present(ours)
+        ours.close()
+        cluster["n1"].terminate()
+        self.snapshot("salvage", backup, "-f", cluster["n1"].config_path)
         self.snapshot("export", "--etcd", self.path("out"), "--from", backup)
         restored = self.client(self.holdfast(backup).client_address)
         for file in (self.path("out"), self.export(restored)):
             back = self.client(self.etcd(file).address)
-            self.same(moving.present(back), moving.present(ours))
+            self.same(moving.present(back), wanted)
             self.assertGreater(self.first_answer(back, deleted).compact_revision, deleted)
         written = restored.put("a", "").header.revision
         back = self.client(self.etcd(self.export(restored)).address)
@@ -170,28 +193,10 @@ class Partitions(moving.MoveTest):
 
     def test_a_delete_that_is_too_large_for_a_watch(self):
         ours = self.client(self.cluster(2, PARTITIONS + "watch = { response_bytes_max = 1048576; };").start()["n2"].client_address)
-
-        def large_delete(prefix):
-            for number in range(12):
-                ours.put(f"{prefix}{number}" + "k" * 100_000, "")
-            for number in range(9):
-                ours.put(f"z{number}", prefix)
-            return ours.delete(prefix, prefix + "z").header.revision
-
-        def exported_after(deleted):
-            said = self.snapshot("export", "--etcd", self.path("out"), "-e", ours.address)
-            self.assertIn(f"no history up to revision {deleted},", said)
-            back = self.client(self.etcd(self.path("out")).address)
-            self.same(moving.present(back), moving.present(ours))
-            self.assertGreater(self.first_answer(back, deleted).compact_revision, deleted)
-            return back
-
-        exported_after(large_delete("a"))
-        moving.compact(ours, ours.put("b", "").header.revision - 2)
-        deleted = large_delete("c")
-        ours.delete("z0")
-        ours.put("a", "")
-        self.assertEqual(self.first_answer(exported_after(deleted), deleted + 1).events[0].kv.key, b"z0")
+        for number in range(12):
+            ours.put(f"c{number}" + "k" * 100_000, "")
+        deleted = ours.delete("c", "d").header.revision
+        self.assertEqual(len(self.first_answer(self.client(self.etcd(self.export(ours)).address), deleted).events), 12)
 
     def test_the_backup_role_with_tls_and_an_endpoint_that_is_down(self):
         cluster = tls.Cluster(2, extra=PARTITIONS)
@@ -203,48 +208,8 @@ class Partitions(moving.MoveTest):
         down = f"127.0.0.1:{e2e.free_port()}"
         self.snapshot("export", "--etcd", self.path("out"), "-e", f"{down},{cluster['n2'].client_address}",
                       *cluster.client_files("holdfast-backup").options)
-        self.same(moving.history(self.client(self.etcd(self.path("out")).address, True)), moving.history(root))
-
-    def test_writes_compactions_and_a_wrong_history_during_an_export(self):
-        ours = self.client(self.cluster(2, PARTITIONS).start()["n2"].client_address)
-        moving.write_history(ours, random.Random(SEED), 20)
-
-        def export(before, change=lambda request: request, code=0):
-            """Through a relay. `before` has a list of actions for some methods, and each call takes one."""
-            def relay(path, requests, context):
-                actions = before.get(path.split("/")[-1])
-                if actions:
-                    actions.pop(0)()
-                try:
-                    yield from ours.channel.stream_stream(path)(map(change, requests) if "Watch" in path else requests)
-                except users.grpc.RpcError as error:
-                    context.abort(error.code(), error.details())
-            paths = ["/etcdserverpb." + name for name in ("KV/Range", "Watch/Watch", "Maintenance/Snapshot")]
-            fake = ctl.Fake({path: functools.partial(relay, path) for path in paths})
-            self.addCleanup(fake.close)
-            return self.snapshot("export", "--etcd", self.path("out"), "-e", fake.address, code=code)
-
-        def write():
-            return ours.put(moving.LAST, "").header.revision
-
-        def compact():
-            moving.compact(ours, write())
-
-        def without_puts(message):
-            request = ours.rpc.WatchRequest.FromString(message)
-            if request.HasField("create_request"):
-                request.create_request.filters.append(request.create_request.NOPUT)
-            return request.SerializeToString()
-
-        self.assertIn("try 4 of 4: the cluster was compacted", export({"Watch": [compact] * 4}, code=1))
-        self.assertIn("does not lead to the keys", export({}, without_puts, code=1))
-        self.assertFalse(os.path.exists(self.path("out")))
-        for before in ({"Watch": [write, compact]}, {"Range": [write, compact]}):
-            self.assertIn("try 1 of 4", export(before))
-            self.same(moving.history(self.client(self.etcd(self.path("out")).address)), moving.history(ours))
-        wanted = moving.history(ours)
-        export({"Watch": [write, write]})
-        self.same(moving.history(self.client(self.etcd(self.path("out")).address)), wanted)
+        back = self.client(self.etcd(self.path("out")).address, True)
+        self.same(by_partition(moving.history(back)), moving.history(root))
 
 
 class Endings(moving.MoveTest):

@@ -2,6 +2,7 @@
 """Leases, compaction and backups in a cluster with partitions, and what happens to data in a split or merge."""
 import concurrent.futures
 import contextlib
+import json
 import os
 import sqlite3
 import threading
@@ -188,6 +189,44 @@ class OwnClusters(unittest.TestCase):
         self.assertEqual(one.client.range("a").kvs[0].mod_revision, one.client.range("z").kvs[0].mod_revision)
         self.assertEqual(keys_of(one.client, resting[-1].lease), [resting[-1].key])
         self.assertIn("readers", ctl.etcdctl(one.client_address, "role", "list")[1])
+        cluster.stop()
+
+    def test_snapshots_keep_the_history_during_splits_merges_and_compactions(self):
+        """n2 has no replica of the keys from "m" on. Each transaction writes a key in each partition."""
+        cluster, one = self.start(2, 'partitions = ( { name = "a"; to = "m"; }, { name = "m"; from = "m"; nodes = ("n1"); } );')
+        keys, revisions, changes, files, saved = [b"a", b"n", b"z"], [], [], [], threading.Event()
+
+        def write():
+            while not saved.is_set():
+                revisions.append(call(one.client, "KV/Txn", success=puts(keys)).header.revision)
+                if len(revisions) % 50 == 0:
+                    call(one.client, "KV/Compact", "Compaction", revision=revisions[-25])
+
+        def reshard():
+            while not saved.is_set():
+                for words in (("split", "t", "--name", "t"), ("merge", "t", "m")):
+                    self.assertEqual(ctl.ctl(one.client_address, "partition", *words)[0], 0)
+                    changes.append(words)
+
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            jobs = [pool.submit(write), pool.submit(reshard)]
+            try:
+                while (len(changes) < 4 or len(revisions) < 100) and not any(job.done() for job in jobs):
+                    files.append(os.path.join(cluster.directory, f"{len(files)}.db"))
+                    code, _, said = ctl.ctl(cluster[f"n{len(files) % 2 + 1}"].client_address, "snapshot", "save", files[-1])
+                    self.assertEqual(code, 0, said)
+            finally:
+                saved.set()
+            for job in jobs:
+                job.result()
+        for file in files:
+            code, out, said = e2e.run([e2e.HOLDFASTCTL, "snapshot", "status", file, "-o", "json"])
+            self.assertEqual(code, 0, said)
+            with contextlib.closing(sqlite3.connect(f"file:{file}?immutable=1", uri=True)) as db:
+                (compacted,) = db.execute("SELECT compact_revision FROM meta").fetchone()
+                self.assertIn(compacted, [0] + revisions[25::50])
+                self.assertEqual(sorted(db.execute("SELECT change >> 20, key FROM history")),
+                                 [(r, key) for r in revisions if compacted <= r <= json.loads(out)["revision"] for key in keys])
         cluster.stop()
 
 

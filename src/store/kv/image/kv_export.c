@@ -12,6 +12,9 @@
  * A round covers the changes in [from, to). If pass 1 runs out of memory, it lowers `to` and leaves the rest to the
  * next round.
  *
+ * An export of the history differs in two ways. Only rows up to its compact revision supersede others, and deletions
+ * from that revision on are returned.
+ *
  * The live table may have rows in its WAL, where table_leaves.h does not look. So it is read in the order of the
  * changes instead, and a "leaf" is simply the next LIVE_LEAF_ROWS rows.
  */
@@ -20,6 +23,7 @@
 #include "kv_image.h"
 #include "store/kv/kv_schema.h"
 #include "store/sqlite/table_leaves.h"
+#include "transfer.h"
 
 #include <stdlib.h>
 
@@ -42,7 +46,9 @@ struct kv_export {
     const char *table;
     struct kv_export_scope scope;
     uint64_t compact_progress;
-    uint64_t end; /* the first change after the revision */
+    uint64_t end;            /* the first change after the revision */
+    uint64_t collect_end;    /* rows before this change supersede others */
+    uint64_t deletions_from; /* the first change at which a deletion is returned */
 
     uint64_t from, to;
     uint64_t *superseded;
@@ -128,7 +134,7 @@ static enum err collect_leaf(struct kv_export *e)
         uint64_t change = db_column_u64(e->links, 0), previous = db_column_u64(e->links, 1);
         if ((int64_t)change < (int64_t)e->leaf.first_row_id) {
             error = ERR_MALFORMED;
-        } else if (change > e->compact_progress && change < e->end && is_in_round(e, previous)) {
+        } else if (change > e->compact_progress && change < e->collect_end && is_in_round(e, previous)) {
             error = add_superseded(e, previous);
         }
         e->leaf.first_row_id = change + 1;
@@ -165,7 +171,8 @@ static enum err emit_leaf(struct kv_export *e, struct slice *slice)
         e->leaf.first_row_id = row.change + 1;
         e->leaf.row_count--;
         slice->row_bytes += row.key.size + row.value.size;
-        if (!row.deleted && is_in_round(e, row.change) && !is_superseded(e, row.change) &&
+        bool is_wanted = !row.deleted || row.change >= e->deletions_from;
+        if (is_wanted && is_in_round(e, row.change) && !is_superseded(e, row.change) &&
             kv_bounds_have(&e->scope.bounds, row.key)) {
             slice->on_row(slice->context, &row);
         }
@@ -207,7 +214,7 @@ static void next_pass(struct kv_export *e)
 
 static enum err next_leaf(struct kv_export *e, struct slice *slice)
 {
-    uint64_t end = e->pass == COLLECT ? e->end : e->to;
+    uint64_t end = e->pass == COLLECT ? e->collect_end : e->to;
     enum err error = OK;
     if (e->file != NULL) {
         uint64_t read_before = frozen_file_read_bytes(e->file);
@@ -291,6 +298,29 @@ enum err kv_export_step(struct kv_export *e, struct result *pairs, uint64_t *rea
     return kv_export_rows(e, add_pair, pairs, read_bytes);
 }
 
+int64_t kv_export_compact_revision(const struct kv_export *e)
+{
+    return e->scope.compact_revision;
+}
+
+void kv_export_want_history(struct kv_export *e, int64_t compact_revision)
+{
+    ASSERT(e->pass == COLLECT && !e->has_begun);
+    ASSERT(compact_revision >= MAX(e->scope.compact_revision, INT64_C(1)) && compact_revision <= e->scope.revision);
+    e->collect_end = change_id(compact_revision + 1, 0);
+    e->deletions_from = change_id(compact_revision, 0);
+}
+
+static void add_row(void *rows, const struct kv_history *row)
+{
+    transfer_row_encode(row, rows);
+}
+
+enum err kv_export_history_step(struct kv_export *e, struct buffer *rows, uint64_t *read_bytes)
+{
+    return kv_export_rows(e, add_row, rows, read_bytes);
+}
+
 const struct kv_export_scope *kv_export_scope(const struct kv_export *e)
 {
     return &e->scope;
@@ -332,7 +362,7 @@ static enum err begin(struct kv_export *e, const struct kv_export_settings *sett
     e->table = kv_history_table(state.has_checksums);
     e->compact_progress = state.compact_progress;
     e->from = 1; /* a previous_change of 0 names no row */
-    e->to = e->end = change_id(e->scope.revision + 1, 0);
+    e->to = e->end = e->collect_end = e->deletions_from = change_id(e->scope.revision + 1, 0);
     kv_export_check(e);
     return OK;
 }

@@ -12,6 +12,7 @@
 #include "store/host_files.h"
 #include "store/sqlite/page_wipe.h"
 #include "store/sqlite/vfs_file.h"
+#include "transfer.h"
 
 #include <errno.h>
 
@@ -25,7 +26,8 @@ struct kv_merged {
     struct vfs_file *file; /* open while `copy` is not */
     sqlite3 *copy;
     struct kv_fill fill;
-    struct page_wipe wipe; /* once the file is complete */
+    sqlite3_stmt *add_row, *add_newest; /* for a file with history */
+    struct page_wipe wipe;              /* once the file is complete */
 };
 
 /* errno must have been 0 before the call (vfs_no_room). */
@@ -122,16 +124,21 @@ enum err kv_merged_copy(struct kv_merged *s, struct kv_snapshot *source, bool *d
 /* ---- the keys of all groups ---------------------------------------------------------------------- */
 
 /* Of the system rows, a backup keeps the users and roles. It also keeps the map, under a name that only a restore
- * reads. */
-#define REMOVE_ROWS_OF_GROUP                                                                         \
+ * reads. `kept` is a condition for further rows to keep. */
+#define REMOVE_ROWS_OF_GROUP(kept)                                                                   \
+    "DELETE FROM current;"                                                                           \
     "DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB '" AUTH_ROW_PREFIX "*'"                    \
-    " AND CAST(name AS TEXT) <> '" KV_MAP_ROW "';"                                                   \
+    " AND CAST(name AS TEXT) <> '" KV_MAP_ROW "' AND NOT (" kept ");"                                \
     "INSERT INTO system(name, value) SELECT CAST('" KV_SAVED_MAP_ROW "' AS BLOB), value FROM system" \
     " WHERE CAST(name AS TEXT) = '" KV_MAP_ROW "';"                                                  \
     "DELETE FROM system WHERE CAST(name AS TEXT) = '" KV_MAP_ROW "'"
+/* Group 0 is copied after the revision was chosen, so it may have later time marks. */
+#define DESCRIBES_HISTORY                               \
+    "CAST(name AS TEXT) = '" KV_EVENTS_FROM_ROW "' OR " \
+    "(" KV_IS_MARK " AND CAST(substr(name, 6) AS INTEGER) <= %lld)"
 
-/* Opens the complete copy again, and removes its keys. It will count as compacted at the revision. */
-static int fill_begin(struct kv_merged *s, int64_t revision)
+/* Opens the complete copy again, and removes its keys. */
+static int fill_begin(struct kv_merged *s, int64_t revision, bool has_history)
 {
     const char *remove_history =
         s->facts.has_checksums ? "DELETE FROM history_rows; DELETE FROM history_tails" : "DELETE FROM history";
@@ -149,20 +156,20 @@ static int fill_begin(struct kv_merged *s, int64_t revision)
     if (rc != SQLITE_OK) {
         return rc;
     }
-    return sqlite3_exec(s->copy, "DELETE FROM current;" REMOVE_ROWS_OF_GROUP, NULL, NULL, NULL);
+    char *remove_rows = has_history ? sqlite3_mprintf(REMOVE_ROWS_OF_GROUP(DESCRIBES_HISTORY), (long long)revision)
+                                    : sqlite3_mprintf(REMOVE_ROWS_OF_GROUP("false"));
+    rc = remove_rows != NULL ? sqlite3_exec(s->copy, remove_rows, NULL, NULL, NULL) : SQLITE_NOMEM;
+    sqlite3_free(remove_rows);
+    return rc == SQLITE_OK && !has_history ? kv_fill_events_after(&s->fill, revision) : rc;
 }
 
-static int fill_end(struct kv_merged *s)
+static int fill_end(struct kv_merged *s, int64_t compact_revision)
 {
     int rc = kv_fill_missing_leases(&s->fill, KV_FILL_ENDED_TTL_S, &s->facts.unknown_leases);
     if (rc != SQLITE_OK) {
         return rc;
     }
-    rc = kv_fill_events_after(&s->fill, s->facts.revision);
-    if (rc != SQLITE_OK) {
-        return rc;
-    }
-    rc = kv_fill_commit(&s->fill, s->facts.revision, s->facts.revision);
+    rc = kv_fill_commit(&s->fill, s->facts.revision, compact_revision);
     if (rc != SQLITE_OK) {
         return rc;
     }
@@ -171,6 +178,9 @@ static int fill_end(struct kv_merged *s)
 
 static void copy_close(struct kv_merged *s)
 {
+    (void)sqlite3_finalize(s->add_row);
+    (void)sqlite3_finalize(s->add_newest);
+    s->add_row = s->add_newest = NULL;
     kv_fill_free(&s->fill);
     (void)sqlite3_close(s->copy);
     s->copy = NULL;
@@ -208,14 +218,79 @@ enum err kv_merged_fill(struct kv_merged *s, const struct result *part)
         return error;
     }
     errno = 0;
-    int rc = s->copy == NULL ? fill_begin(s, part->revision) : SQLITE_OK;
+    int rc = s->copy == NULL ? fill_begin(s, part->revision, false) : SQLITE_OK;
     for (size_t i = 0; rc == SQLITE_OK && i < part->kv_count; i++) {
         rc = kv_fill_add(&s->fill, &part->kvs[i]);
     }
     if (rc != SQLITE_OK || part->partial) {
         return copy_error(rc);
     }
-    error = copy_error(fill_end(s));
+    error = copy_error(fill_end(s, s->facts.revision));
+    return error == OK ? complete(s) : error;
+}
+
+/* ---- the history of all groups ------------------------------------------------------------------- */
+
+enum parameter { CHANGE = 1, KEY, CREATE_REVISION, VERSION, LEASE, DELETED, PREVIOUS_CHANGE, JUMP_CHANGE, VALUE };
+
+/* clang-format off */
+#define ADD_ROW "INSERT INTO history_rows VALUES(" KV_WITH_CHECKSUM("?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9") ", 0)"
+/* The depth only decides how far later rows jump back, so it begins again at 1. */
+#define ADD_NEWEST \
+    "REPLACE INTO current SELECT " KV_WITH_CHECKSUM("?2, ?1, ?3, ?4, ?5, 1, ?6") \
+    " WHERE NOT EXISTS(SELECT 1 FROM current WHERE key = ?2 AND change > ?1)"
+/* clang-format on */
+
+static int history_begin(struct kv_merged *s, int64_t revision)
+{
+    int rc = fill_begin(s, revision, true);
+    if (rc == SQLITE_OK) {
+        rc = sqlite3_prepare_v2(s->copy, ADD_ROW, -1, &s->add_row, NULL);
+    }
+    return rc == SQLITE_OK ? sqlite3_prepare_v2(s->copy, ADD_NEWEST, -1, &s->add_newest, NULL) : rc;
+}
+
+static int insert(sqlite3_stmt *statement, const struct kv_history *row)
+{
+    db_bind_u64(statement, CHANGE, row->change);
+    db_bind_blob(statement, KEY, row->key);
+    db_bind_i64(statement, CREATE_REVISION, row->create_revision);
+    db_bind_i64(statement, VERSION, row->version);
+    db_bind_i64(statement, LEASE, row->lease);
+    db_bind_i64(statement, DELETED, row->deleted);
+    (void)sqlite3_step(statement);
+    return sqlite3_reset(statement);
+}
+
+static int add_row(struct kv_merged *s, const struct kv_history *row)
+{
+    db_bind_u64(s->add_row, PREVIOUS_CHANGE, row->previous_change);
+    db_bind_u64(s->add_row, JUMP_CHANGE, row->jump_change);
+    db_bind_blob(s->add_row, VALUE, row->value);
+    int rc = insert(s->add_row, row);
+    return rc == SQLITE_OK ? insert(s->add_newest, row) : rc;
+}
+
+enum err kv_merged_fill_history(struct kv_merged *s, const struct kv_merged_history *part)
+{
+    struct reader in = {.data = part->rows.data, .size = part->rows.size};
+    struct kv_history row;
+    ASSERT(s->copied_bytes == s->facts.bytes && !s->facts.verified);
+    ASSERT(part->compact_revision <= part->revision);
+    enum err error = s->facts.has_checksums ? check_room(s, part->rows.size) : ERR_NOT_AGREED;
+    if (error != OK) {
+        return error;
+    }
+    errno = 0;
+    int rc = s->copy == NULL ? history_begin(s, part->revision) : SQLITE_OK;
+    while (rc == SQLITE_OK && transfer_row_decode(&in, &row)) {
+        rc = add_row(s, &row);
+    }
+    error = in.failed ? ERR_MALFORMED : copy_error(rc);
+    if (error != OK || !part->last) {
+        return error;
+    }
+    error = copy_error(fill_end(s, part->compact_revision));
     return error == OK ? complete(s) : error;
 }
 

@@ -102,8 +102,11 @@ static inline void harness_send_map(struct multi_harness *h)
         bytes_free(&p.to);
         const struct node_actors *of = &h->groups[i].actors;
         if (i + h->absent < MULTI_GROUPS) {
-            m->items[m->count++] =
-                (struct group_actors){.group = (uint32_t)i, .raft = of->raft, .apply = of->apply, .watch = of->watch};
+            m->items[m->count++] = (struct group_actors){.group = (uint32_t)i,
+                                                         .raft = of->raft,
+                                                         .apply = of->apply,
+                                                         .watch = of->watch,
+                                                         .snapshot = of->snapshot};
         }
     }
     ACTOR_SEND(h->multi, m);
