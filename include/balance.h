@@ -19,6 +19,8 @@
  *     margin, alone or together with a lighter replica that then goes the other way. So replicas do not swing, also if
  *     the weights change a little.
  *  4. Nothing moves while the autopilot is paused. Only repairs begin during a split or merge.
+ *  5. A partition that awaits a backup counts with its future size. While it is empty, it moves without waiting, and it
+ *     leaves a member whose disk is too small for the loads that it awaits.
  */
 #ifndef HOLDFAST_BALANCE_H
 #define HOLDFAST_BALANCE_H
@@ -46,6 +48,7 @@ struct balance_plan {
 struct balance_decision {
     struct balance_plan plan;
     bool due;               /* the first move of the plan may begin now */
+    bool is_free;           /* ... and copies no data, so the next one need not wait (rule 5) */
     size_t at;              /* the place in the map of the partition that the first move changes */
     struct partition place; /* the voters and nodes that the first move gives to that partition */
 };
@@ -54,5 +57,15 @@ struct balance_decision {
  * caller passes false for `patient` when the last move takes too long; rule 1 then does not apply. */
 void balance_decide(const struct pilot_view *cluster, const struct groups_view *groups, bool patient,
                     struct balance_decision *out);
+
+/* Clears `awaits_replica` in `next`, a copy of the map, for the partitions that may accept writes: they and group 0
+ * have several voters, or the operator has asked for only one. `cluster` is the committed configuration. True: it has
+ * cleared one. */
+bool balance_restored(const struct configuration *cluster, const struct groups_view *groups,
+                      struct partition_map *next);
+/* Whether the partitions that await a backup have nodes with room for it. If not, `reason` (PILOT_REASON_MAX bytes)
+ * says what is missing. The result holds only before the load begins. */
+bool balance_fits_load(const struct partition_map *map, const struct configuration *cluster, const struct rooms *rooms,
+                       char *reason);
 
 #endif

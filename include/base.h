@@ -159,7 +159,8 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
     X(ERR_RECEIPT_DIFFERS, "the receipt is that of another request")                      \
     X(ERR_RECEIPTS_FULL, "too many receipts")                                             \
     X(ERR_TOO_COSTLY, "the transaction is too expensive")                                 \
-    X(ERR_ANSWER_DROPPED, "the write was executed, but its response is too large")
+    X(ERR_ANSWER_DROPPED, "the write was executed, but its response is too large")        \
+    X(ERR_NOT_REPLICATED, "the restored data has only one copy so far")
 
 enum err {
 #define ERR_ENUM(code, text) code,

@@ -27,7 +27,7 @@
 
 #define METRICS_GROUPS_MAX 512                            /* equals GROUPS_MAX of node/message.h */
 #define METRICS_STOPS_MAX  (208 + 3 * METRICS_GROUPS_MAX) /* client actors, peers, groups and the others */
-#define METRICS_METHODS    80                             /* at least the number of gRPC methods */
+#define METRICS_METHODS    88                             /* at least the number of gRPC methods */
 #define METRICS_CODES      17                             /* the number of gRPC's status codes */
 #define METRICS_VERSIONS   8                              /* of client libraries; further ones are counted together */
 

@@ -54,6 +54,10 @@ struct partition {
     struct bytes first_from, first_to; /* only with PARTITION_BEGAN_OTHERWISE */
     /* Not 0: the group began empty, and serves no keys until they are loaded from a backup as of this revision. */
     int64_t awaited_revision;
+    /* Not 0: that load takes about so many bytes on each replica, which decides their nodes (balance.h). */
+    uint64_t awaited_bytes;
+    /* The partition was restored on one node. It rejects writes until it is replicated (balance_restored). */
+    bool awaits_replica;
 };
 
 /* The phases of a split or merge, in their order (transfer.h). */
@@ -88,6 +92,7 @@ struct partition_map {
     struct partition_transfer transfer;
     /* Not 0 while groups are being recovered after a quorum loss: the version with which the latest attempt began. */
     uint64_t recovery_id;
+    bool may_await_replica; /* false: no partition has `awaits_replica`. It is not encoded, and saves writes a search */
 };
 
 /* Appends a copy of the partition. The caller keeps the order of the keys; partition_map_check finds mistakes. */
@@ -186,6 +191,12 @@ void partition_map_encode(const struct partition_map *m, struct buffer *out);
 /* *out is overwritten, not freed; untouched on failure. A decoded map passes partition_map_check. ERR_NEWER_FORMAT,
  * ERR_TRUNCATED, ERR_MALFORMED. */
 MUST_USE enum err partition_map_decode(struct view in, struct partition_map *out);
+
+/* False: the partition asks for a single voter. */
+bool partition_wants_replicas(const struct partition *p);
+/* Whether a client's encoded write must be rejected because of `awaits_replica`. Only changes of keys, and grants and
+ * revocations of leases count, because the operator still has to log in and manage the cluster. */
+bool partition_map_withholds(const struct partition_map *m, struct view command);
 
 /* ---- split and merge ----------------------------------------------------------------------------- */
 

@@ -78,6 +78,12 @@ MUST_USE enum err backup_scan_start(struct backup *b, struct view prefix);
 MUST_USE enum err backup_scan_next(struct backup *b, struct backup_key *out);
 /* The least key that is not before `from`, borrowed until the next call. ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err backup_first_key(struct backup *b, struct view from, struct key_value *out);
+/* Calls `visit` for the newest row of each key, in the order of their changes, and returns its error. ERR_CORRUPT,
+ * ERR_IO. */
+typedef enum err backup_visit_fn(void *context, uint64_t change, struct view key, size_t value_bytes);
+MUST_USE enum err backup_each_key(struct backup *b, backup_visit_fn *visit, void *context);
+/* The pair of such a row, borrowed until the next call. ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err backup_pair_at(struct backup *b, uint64_t change, struct key_value *out);
 /* How long a lease lasted without a keepalive. ERR_NOT_FOUND. */
 MUST_USE enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl_s);
 
@@ -115,6 +121,9 @@ struct restore_settings {
     uint64_t seed;                      /* randomness for the member id */
     uint64_t cluster_id;                /* new, random, never 0 */
     const struct backup_origin *origin; /* heir_id is ignored. NULL: the backup's cluster and revision */
+    bool awaits_replicas;               /* partitions that want several voters reject writes until they have them */
+    /* Not NULL: no key is restored. Each partition awaits a load of so many bytes, and group 0 keeps none of them. */
+    const uint64_t *awaited_bytes;
     bool may_move; /* the backup is a temporary file, which may become the table. Afterwards only its facts are valid */
 };
 
@@ -122,6 +131,8 @@ struct restored {
     struct node_identity identity;
     struct kv_meta kv;
 };
+
+#define RESTORE_ROOM_BYTES (UINT64_C(64) << 20) /* to stay free: for raft.db, and for what the node needs to start */
 
 /*
  * Whether a backup may be restored into this directory: it does not exist, is empty, holds what an interrupted

@@ -20,6 +20,9 @@
  * The leader of group 0 proposes the steps (node/multi/multi_transfer.c). Each step is answered with the state of its
  * group and the number of its newest receipt. It has no effect if it comes twice or late. So a new leader begins the
  * phase from its first step.
+ *
+ * A *load* is a transfer whose source is a backup (partition.h, `awaited_revision`). It has EXPECT, IMPORT, ADOPT and
+ * END, and only the newest row of each key (node/multi/multi_load.c).
  */
 #ifndef HOLDFAST_TRANSFER_H
 #define HOLDFAST_TRANSFER_H
@@ -52,6 +55,7 @@ enum transfer_kind {
     TRANSFER_IMPORT_RECEIPTS,
 };
 
+#define TRANSFER_LOAD_ID   1  /* a load is the first transfer of its group */
 #define TRANSFER_ROW_BYTES 64 /* roughly the bytes that a row takes in kv.db beside its key and value */
 
 struct transfer_step {

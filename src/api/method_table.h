@@ -148,6 +148,8 @@
       client_get_partitions_ops, holdfast__v1__get_partitions_request, holdfast__v1__get_partitions_response)          \
     X(CHANGE_PARTITIONS, "/holdfast.v1.Cluster/ChangePartitions", UNARY, RULE_CLUSTER, "cluster/partitions/change",    \
       client_change_partitions_ops, holdfast__v1__change_partitions_request, holdfast__v1__change_partitions_response) \
+    X(LOAD_PARTITION, "/holdfast.v1.Cluster/LoadPartition", UNARY, RULE_ROOT, NULL, client_load_partition_ops,         \
+      holdfast__v1__load_partition_request, holdfast__v1__load_partition_response)                                     \
     X(CHECK, "/holdfast.v1.Cluster/Check", UNARY, RULE_ROOT, "cluster/check", client_check_ops,                        \
       holdfast__v1__check_request, holdfast__v1__check_response)                                                       \
     X(EXAMINE, "/holdfast.v1.Cluster/Examine", UNARY, RULE_USER, "cluster/examine", client_examine_ops,                \

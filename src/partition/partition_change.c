@@ -133,9 +133,24 @@ static bool is_busy(const struct partition_map *m, char *problem)
     return true;
 }
 
+/* Whether the group's partition is still being restored. Its keys then stay in that group. */
+static bool is_restoring(const struct partition_map *m, uint32_t group, char *problem)
+{
+    const struct partition *p = partition_map_of_group(m, group);
+    if (p == NULL || (p->awaited_revision == 0 && !p->awaits_replica)) {
+        return false;
+    }
+    (void)snprintf(problem, PARTITION_PROBLEM_MAX, "partition \"%s\" %s; expected that to finish first", p->name,
+                   p->awaited_revision != 0 ? "awaits its keys from a backup" : "awaits a replica after a restore");
+    return true;
+}
+
 /* Adds a copy of the transfer, unless the map would be invalid after the switch. */
 static enum err begin(struct partition_map *m, const struct partition_transfer *transfer, char *problem)
 {
+    if (is_restoring(m, transfer->source, problem) || is_restoring(m, transfer->target, problem)) {
+        return ERR_INVALID;
+    }
     struct partition_map borrowed = *m;
     struct partition_map next;
     size_t at = 0;

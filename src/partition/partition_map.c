@@ -7,7 +7,8 @@
  * before. So a decoded map cannot have gaps or overlaps. Each partition ends with its origin u8 and its first bounds.
  * The transfer follows: phase u8, and unless that is 0: id u64, source u32, target u32, from, to, rows u64, bytes u64,
  * u8 whether there is a spare partition, and that partition. In format 2 each partition ends with u8 whether it is
- * automatic. In format 3 its first level u8 and its awaited revision u64 follow, and the map ends with its recovery id u64.
+ * automatic. In format 3 its first level u8, awaited revision u64, awaited bytes u64 and u8 whether it awaits a replica
+ * follow, and the map ends with its recovery id u64.
  */
 #include "partition.h"
 #include "feature.h"
@@ -38,6 +39,7 @@ void partition_map_add(struct partition_map *m, const struct partition *p)
 {
     ARRAY_RESERVE(m->items, m->capacity, m->count + 1);
     partition_copy(p, &m->items[m->count++]);
+    m->may_await_replica = m->may_await_replica || p->awaits_replica;
 }
 
 void partition_map_copy(const struct partition_map *from, struct partition_map *to)
@@ -350,7 +352,8 @@ static uint8_t format_of(const struct partition_map *m)
 {
     bool is_newest = m->recovery_id != 0 || (m->transfer.has_spare && m->transfer.spare.first_level != 0);
     for (size_t i = 0; i < m->count; i++) {
-        is_newest = is_newest || m->items[i].first_level != 0 || m->items[i].awaited_revision != 0;
+        const struct partition *p = &m->items[i];
+        is_newest = is_newest || p->first_level != 0 || p->awaited_revision != 0 || p->awaits_replica;
     }
     if (is_newest) {
         return FORMAT_0_6;
@@ -383,6 +386,8 @@ static void write_partition(const struct partition *p, uint8_t format, struct bu
     if (format >= FORMAT_0_6) {
         buffer_u8(out, p->first_level);
         buffer_u64(out, (uint64_t)p->awaited_revision);
+        buffer_u64(out, p->awaited_bytes);
+        buffer_u8(out, p->awaits_replica ? 1 : 0);
     }
 }
 
@@ -464,6 +469,8 @@ static void read_partition(struct reader *in, uint8_t format, struct partition *
     out->automatic = format > FORMAT_0_2 && read_choice(in, 1) == 1;
     out->first_level = format >= FORMAT_0_6 ? read_choice(in, FEATURE_LEVEL_NEWEST) : 0;
     out->awaited_revision = format >= FORMAT_0_6 ? (int64_t)reader_u64(in) : 0;
+    out->awaited_bytes = format >= FORMAT_0_6 ? reader_u64(in) : 0;
+    out->awaits_replica = format >= FORMAT_0_6 && read_choice(in, 1) == 1;
 }
 
 static void read_transfer(struct reader *in, uint8_t format, struct partition_transfer *out)

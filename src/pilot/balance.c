@@ -8,6 +8,7 @@
 /* Smaller sizes and rates count as these, so that nearly empty or idle partitions weigh the same. */
 #define SIZE_FLOOR_BYTES (UINT64_C(64) << 20)
 #define RATE_FLOOR       100
+#define EMPTY_BYTES      (UINT64_C(1) << 20) /* a kv.db without keys is smaller */
 /* The margin of rule 3 is half the average weight of a partition, but at least the average load divided by this
  * number. */
 #define MARGIN_PART 16
@@ -34,6 +35,7 @@ struct model {
      * and for the load if its standing is sound. */
     uint64_t alive, failed, sick, aside, sound, ready;
     double loads[MEMBERS_MAX];
+    uint64_t promised[MEMBERS_MAX]; /* the bytes that loads from a backup will still write to each member */
     double margin, lightest;
     size_t count;
     struct item items[PARTITIONS_MAX];
@@ -94,9 +96,30 @@ static void add_load(struct model *m, uint64_t hosts, double weight)
     }
 }
 
-static double bytes_of(const struct group_report *report)
+static uint64_t size_of(const struct item *item)
 {
-    return (double)(report != NULL ? MAX(report->size_bytes, SIZE_FLOOR_BYTES) : SIZE_FLOOR_BYTES);
+    return item->report != NULL ? item->report->size_bytes : 0;
+}
+
+static double bytes_of(const struct item *item)
+{
+    return (double)MAX(MAX(size_of(item), item->p->awaited_bytes), SIZE_FLOOR_BYTES);
+}
+
+static void count_promises(struct model *m)
+{
+    memset(m->promised, 0, sizeof(m->promised));
+    for (const struct item *item = m->items; item < m->items + m->count; item++) {
+        for (size_t i = 0; item->p->awaited_bytes > size_of(item) && i < m->cluster->count; i++) {
+            m->promised[i] += has(item->hosts, i) ? item->p->awaited_bytes - size_of(item) : 0;
+        }
+    }
+}
+
+/* Whether the partition awaits a backup, and has received none of it. Moving it costs nothing (rule 5). */
+static bool is_hollow(const struct item *item)
+{
+    return item->p->awaited_bytes != 0 && size_of(item) < EMPTY_BYTES;
 }
 
 static double writes_of(const struct group_report *report)
@@ -114,7 +137,7 @@ static void add_partitions(struct model *m, const struct groups_view *groups)
         struct item *item = &m->items[at];
         item->p = &groups->map->items[at];
         item->report = group_reports_find(groups->reports, groups->report_count, item->p->group);
-        bytes += bytes_of(item->report);
+        bytes += bytes_of(item);
         writes += writes_of(item->report);
         for (size_t i = 0; i < m->cluster->count; i++) {
             const struct member *member = &m->cluster->members[i];
@@ -125,7 +148,7 @@ static void add_partitions(struct model *m, const struct groups_view *groups)
         item->has_stray = count_of(item->hosts) != item->p->node_count;
     }
     for (struct item *item = m->items; item < m->items + m->count; item++) {
-        item->weight = bytes_of(item->report) / bytes + writes_of(item->report) / writes;
+        item->weight = bytes_of(item) / bytes + writes_of(item->report) / writes;
         m->lightest = item == m->items ? item->weight : MIN(item->weight, m->lightest);
         add_load(m, item->hosts, item->weight);
         load += item->weight * (double)count_of(item->hosts);
@@ -133,6 +156,7 @@ static void add_partitions(struct model *m, const struct groups_view *groups)
             item->report = NULL;
         }
     }
+    count_promises(m);
     double half_weight = 1.0 / (double)m->count; /* the weights add up to 2 */
     m->margin = MAX(half_weight, load / (double)m->cluster->count / MARGIN_PART);
 }
@@ -151,7 +175,16 @@ static bool may_take(const struct model *m, const struct item *item, size_t at, 
         return false;
     }
     const struct room *room = rooms_find(m->rooms, m->cluster->members[at].id);
+    if (item->p->awaited_bytes != 0) {
+        return room != NULL && room->bytes >= m->promised[at] + item->p->awaited_bytes;
+    }
     return room == NULL || room->bytes / copies > item->report->size_bytes;
+}
+
+static bool is_overbooked(const struct model *m, size_t at)
+{
+    const struct room *room = rooms_find(m->rooms, m->cluster->members[at].id);
+    return room != NULL && room->bytes < m->promised[at];
 }
 
 /* ---- repairs ----------------------------------------------------------------------------------------- */
@@ -278,8 +311,10 @@ static void consider(const struct model *m, struct item *item, size_t from, size
     if (!is_better_move(&move, best) || after > before || !is_target(m, item, to, move.reason)) {
         return;
     }
-    /* The move spreads the zones, or evens out the load alone, or does so together with a move the other way. */
-    if (after < before || evens_out(m, surplus + item->weight, item->weight) ||
+    /* The move spreads the zones, or makes room for a load, or evens out the load, alone or together with a move the
+     * other way. */
+    if (after < before || (is_hollow(item) && is_overbooked(m, from)) ||
+        evens_out(m, surplus + item->weight, item->weight) ||
         (surplus > 0 && has_move(m, to, from, item->weight - surplus))) {
         *best = move;
     }
@@ -322,7 +357,7 @@ static bool is_being_repaired(const struct model *m, const struct item *item)
 /* The partition for which rule 1 delays the move. NULL: none. */
 static const struct item *awaited_by(const struct model *m, const struct move *move)
 {
-    for (const struct item *item = m->items; item < m->items + m->count; item++) {
+    for (const struct item *item = m->items; !is_hollow(move->item) && item < m->items + m->count; item++) {
         if (move->reason == REASON_REPAIR ? item != move->item && is_being_repaired(m, item) : is_moving(m, item)) {
             return item;
         }
@@ -416,6 +451,7 @@ static void decide_first(const struct model *m, const struct groups_view *groups
     out->at = (size_t)(move->item - m->items);
     ASSERT(out->at < groups->map->count);
     ASSERT(count_of(move->hosts) <= PARTITION_NODES_MAX);
+    out->is_free = is_hollow(move->item);
     out->place = (struct partition){.voters = move->item->p->voters, .automatic = true};
     for (size_t i = 0; i < m->cluster->count; i++) {
         if (has(move->hosts, i)) {
@@ -447,6 +483,7 @@ void balance_decide(const struct pilot_view *cluster, const struct groups_view *
         add_load(m, move.hosts, move.item->weight);
         move.item->hosts = move.hosts;
         move.item->has_stray = false;
+        count_promises(m);
     }
     mem_free(m);
 }

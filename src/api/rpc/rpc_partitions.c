@@ -38,6 +38,7 @@ static void describe(struct partition *p, const struct partition_facts *facts, s
     m->group = p->group;
     m->voters = p->voters;
     m->automatic = p->automatic;
+    m->awaited_revision = p->awaited_revision;
     for (size_t i = 0; i < p->node_count; i++) {
         out->nodes[i] = p->nodes[i];
     }
@@ -112,6 +113,7 @@ enum err rpc_partitions_map(const Holdfast__V1__GetPartitionsResponse *response,
         const Holdfast__V1__Partition *m = response->partitions[i];
         struct partition p = {
             .group = m->group, .voters = m->voters, .automatic = m->automatic, .node_count = m->n_nodes};
+        p.awaited_revision = m->awaited_revision;
         p.from = (struct bytes){.data = m->from.data, .size = m->from.len};
         p.to = (struct bytes){.data = m->to.data, .size = m->to.len};
         good = take_name(p.name, response->version == 0 ? PARTITION_FIRST_NAME : m->name) &&
@@ -208,5 +210,62 @@ uint8_t *rpc_change_partitions_encode(const struct response_header *header, uint
     Holdfast__V1__ChangePartitionsResponse response = HOLDFAST__V1__CHANGE_PARTITIONS_RESPONSE__INIT;
     response.header = &head;
     response.version = version;
+    return rpc_pack(&response.base, 0, size);
+}
+
+/* ---- LoadPartition ------------------------------------------------------------------------------- */
+
+/* A load has only the newest row of each key, so no row is a deletion or refers to another one. */
+static bool rows_are_live(struct view rows)
+{
+    struct reader in = {.data = rows.data, .size = rows.size};
+    struct kv_history row;
+    while (transfer_row_decode(&in, &row)) {
+        if (row.deleted || row.previous_change != 0 || row.jump_change != 0 || row.version < 1) {
+            return false;
+        }
+    }
+    return !in.failed;
+}
+
+enum err rpc_load_partition_decode(struct view in, const struct partition_map *map, uint32_t *group, struct buffer *out)
+{
+    enum err error = OK;
+    Holdfast__V1__LoadPartitionRequest *m =
+        rpc_unpack(&holdfast__v1__load_partition_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
+    if (m == NULL) {
+        return error;
+    }
+    const struct partition *p = partition_map_of_group(map, m->group);
+    struct transfer_step step = {.kind = m->through != 0 || m->last ? TRANSFER_IMPORT : TRANSFER_EXPECT,
+                                 .id = TRANSFER_LOAD_ID,
+                                 .after = m->after,
+                                 .through = m->through,
+                                 .last = m->last,
+                                 .rows = view_of(m->rows.data, m->rows.len)};
+    if (p == NULL || p->awaited_revision == 0 || p->awaited_revision != m->revision) {
+        error = ERR_NOT_FOUND;
+    } else if (change_revision(m->through) > m->revision || !rows_are_live(step.rows)) {
+        error = ERR_MALFORMED;
+    } else {
+        step.from = bytes_view(&p->from);
+        step.to = bytes_view(&p->to);
+        transfer_step_encode(&step, out);
+        *group = p->group;
+    }
+    rpc_unpacked_free(m);
+    return error;
+}
+
+uint8_t *rpc_load_partition_encode(const struct response_header *header, const struct transfer_state *state,
+                                   char *waits_for, size_t *size)
+{
+    Holdfast__V1__Header head = rpc_holdfast_header(header);
+    Holdfast__V1__LoadPartitionResponse response;
+    holdfast__v1__load_partition_response__init(&response);
+    response.header = &head;
+    response.position = state->imported;
+    response.complete = state->role != TRANSFER_EXPECTS;
+    response.waits_for = waits_for;
     return rpc_pack(&response.base, 0, size);
 }

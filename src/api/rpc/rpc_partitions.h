@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * rpc_partitions.h: the answer of holdfast.v1.Cluster/GetPartitions (holdfast.proto), from the map of partitions and
- * what the node knows of the groups. holdfastctl reads the answer as a map again. Also ChangePartitions. Pure
- * functions.
+ * what the node knows of the groups. holdfastctl reads the answer as a map again. Also ChangePartitions and
+ * LoadPartition. Pure functions.
  */
 #ifndef HOLDFAST_API_RPC_PARTITIONS_H
 #define HOLDFAST_API_RPC_PARTITIONS_H
@@ -10,6 +10,7 @@
 #include "holdfast.pb-c.h"
 #include "partition_request.h"
 #include "rpc_kv.h"
+#include "transfer.h"
 
 /* A group, as this node sees it. */
 struct partition_facts {
@@ -43,5 +44,12 @@ void rpc_change_partitions_request(const struct partition_request *r, struct buf
 /* ERR_MALFORMED. ERR_INVALID: *problem, a static text, says what is wrong. */
 MUST_USE enum err rpc_change_partitions_decode(struct view in, struct partition_request *out, const char **problem);
 uint8_t *rpc_change_partitions_encode(const struct response_header *header, uint64_t version, size_t *size);
+
+/* Appends the request to `out` as an encoded step of a load. ERR_MALFORMED. ERR_NOT_FOUND: the map has no such group
+ * that awaits this revision. */
+MUST_USE enum err rpc_load_partition_decode(struct view in, const struct partition_map *map, uint32_t *group,
+                                            struct buffer *out);
+uint8_t *rpc_load_partition_encode(const struct response_header *header, const struct transfer_state *state,
+                                   char *waits_for, size_t *size);
 
 #endif

@@ -3,20 +3,26 @@
  * node's configuration. */
 #include "archive_config.h"
 #include "archive_list.h"
+#include "archive_load.h"
 #include "backup_report.h"
 #include "cli/commands.h"
 #include "cli/options.h"
 #include "cli/output/listing.h"
+#include "cli/restore/load.h"
 #include "cli/restore/restore_node.h"
 #include "cli/connection/credentials.h"
 #include "cli/output/wall_time.h"
 #include "drill.h"
+#include "scratch.h"
 #include "service.h"
+#include "store/host_files.h"
 #include "store/sqlite/io_hooks.h"
 #include "verify.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+#define TEMPORARY_FACTOR 2
 
 struct backup_restore_options {
     const char *drill_dir; /* NULL: not given */
@@ -239,6 +245,9 @@ struct restoring {
     struct relative *head; /* the cluster that the new one replaces */
     struct choice choice;
     struct restore_request request;
+    /* The store does not fit on the node. Then the extracted file has no keys, and these are their count and sizes. */
+    bool spreads;
+    uint64_t key_count, sizes[PARTITIONS_MAX];
 };
 
 /* The greatest revision in the files of a cluster. */
@@ -323,6 +332,8 @@ static enum cli_exit restore_file(const struct restoring *r, const struct extrac
                                           .hash = file->hash,
                                           .time_ms = time_ms,
                                           .origin = &origin,
+                                          .sizes = r->spreads ? r->sizes : NULL,
+                                          .key_count = r->key_count,
                                           .is_drill = r->drill_dir != NULL,
                                           .past = past_of(r)};
     ASSERT(file->cluster_id == r->choice.cluster->folder.cluster_id);
@@ -330,12 +341,125 @@ static enum cli_exit restore_file(const struct restoring *r, const struct extrac
     return restore_node(&s->arguments, node, &source);
 }
 
+/* The largest store that is extracted as a whole. That needs temporary space of twice its size. */
+static uint64_t whole_bytes_max(const struct config *node)
+{
+    uint64_t free_bytes = 0;
+    bool is_known = host_free_bytes(scratch_parent(), &free_bytes) == OK;
+    return MAX(MIN(restore_room_bytes(node), is_known ? free_bytes / TEMPORARY_FACTOR : UINT64_MAX), 1);
+}
+
+/* The names of files do not tell the size of the store. So it is measured only if an extraction finds many bytes. */
+static enum err extract_what_fits(struct restoring *r, struct extract_order order, const struct config *node,
+                                  struct extracted *file)
+{
+    struct problem *problem = &r->setup->problem;
+    bool may_spread = r->drill_dir == NULL && restore_expects_others(node, NULL);
+    const uint64_t bytes_max = order.bytes_max = may_spread ? whole_bytes_max(node) : 0;
+    enum err first = extract(&order, file, problem);
+    if (!may_spread || (first != ERR_TOO_LARGE && first != ERR_DISK_FULL)) {
+        return first;
+    }
+    extracted_free(file);
+    order.announce = NULL;
+    order.bytes_max = 0;
+    enum err error = archive_measure(&order, file, &r->key_count, r->sizes, problem);
+    if (error != OK) {
+        return error;
+    }
+    const struct backup_facts *f = backup_facts(file->backup);
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < f->partitions.count; i++) {
+        bytes += r->sizes[i];
+    }
+    r->spreads =
+        f->partitions.count > 0 && restore_expects_others(node, f) && (first == ERR_DISK_FULL || bytes > bytes_max);
+    if (r->spreads) {
+        return OK;
+    }
+    extracted_free(file);
+    return extract(&order, file, problem);
+}
+
+/* A cluster that a recovery has left waiting has an archive of its own. A restored one needs that of its origin. */
+static enum err choose_awaited(struct restoring *r, const struct awaited *awaited)
+{
+    struct setup *s = r->setup;
+    const struct restore_request request = {.revision = awaited->revision};
+    if (awaited->origin.archive_end == 0 && awaited->origin.revision == awaited->revision) {
+        problem_set(&s->problem, "the running cluster awaits a snapshot; use holdfastctl snapshot restore");
+        return ERR_INVALID;
+    }
+    if (r->request.revision != 0 && r->request.revision != awaited->revision) {
+        problem_set(&s->problem,
+                    "the running cluster awaits revision %" PRId64 "; for another one, wipe all nodes first",
+                    awaited->revision);
+        return ERR_INVALID;
+    }
+    enum err error = family_read(s->bucket, "", &s->family, &s->problem);
+    if (error != OK) {
+        return error;
+    }
+    r->head = family_member(&s->family, awaited->cluster_id);
+    if (r->head == NULL || r->head->catalog.count == 0) {
+        r->head = family_member(&s->family, awaited->origin.cluster_id);
+    }
+    if (r->head == NULL) {
+        problem_set(&s->problem, "the running cluster awaits a backup of the cluster %016" PRIx64 ", which %s lacks",
+                    awaited->origin.cluster_id, s->config.backup.to);
+        return ERR_NOT_FOUND;
+    }
+    return family_choose(&s->family, r->head, request, &r->choice, &s->problem);
+}
+
+static enum err load_awaited_partitions(struct restoring *r, const struct cli_arguments *to_node,
+                                        const struct awaited *awaited)
+{
+    struct setup *s = r->setup;
+    enum err error = choose_awaited(r, awaited);
+    if (error != OK) {
+        return error;
+    }
+    const struct extract_order order = {.settings = &s->config.backup,
+                                        .bucket = s->bucket,
+                                        .catalog = &r->choice.cluster->catalog,
+                                        .target = r->choice.target};
+    if (catalog_find(order.catalog, order.target, &s->problem) == NULL) {
+        return ERR_NOT_FOUND;
+    }
+    if (r->request.time_ms != 0) {
+        fprintf(stderr, "holdfastctl: --at has no effect, because the first step has chosen the revision\n");
+    }
+    load_print(to_node, awaited, s->config.backup.to, false);
+    if (to_node->plan) {
+        return OK;
+    }
+    error = archive_load(&order, to_node, &s->problem);
+    if (error == OK) {
+        load_print(to_node, awaited, s->config.backup.to, true);
+    }
+    return error;
+}
+
+/* The node is running. The setup's problem says so, and stays unless the cluster awaits a backup. */
+static enum cli_exit load_running(struct restoring *r)
+{
+    struct cli_arguments to_node;
+    struct awaited awaited;
+    bool is_done = load_awaits_restore(&r->setup->arguments, &r->setup->config, &to_node, &awaited) &&
+                   load_awaited_partitions(r, &to_node, &awaited) == OK;
+    partition_map_free(&awaited.map);
+    credentials_free(&to_node.credentials);
+    return is_done ? CLI_OK : failed(r->setup);
+}
+
 /* node: the configuration of the node that gets the data. */
 static enum cli_exit restore_into(struct restoring *r, const struct config *node)
 {
     struct setup *s = r->setup;
-    if (restore_look(node->data_dir, &s->problem) != OK) {
-        return failed(s);
+    enum err error = restore_look(node->data_dir, &s->problem);
+    if (error != OK) {
+        return error == ERR_BUSY_FILE && r->drill_dir == NULL ? load_running(r) : failed(s);
     }
     enum cli_exit code = choose(r);
     if (code != CLI_OK) {
@@ -349,7 +473,7 @@ static enum cli_exit restore_into(struct restoring *r, const struct config *node
                                         .announce = s->arguments.output != OUTPUT_JSON ? announce : NULL,
                                         .context = r};
     struct extracted file = {0};
-    if (extract(&order, &file, &s->problem) == OK) {
+    if (extract_what_fits(r, order, node, &file) == OK) {
         code = restore_file(r, &file, node);
     } else {
         code = failed(s);

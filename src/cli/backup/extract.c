@@ -9,6 +9,7 @@
 #include "scratch.h"
 #include "store/host_files.h"
 #include "store/sqlite/io_hooks.h"
+#include "transfer.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -18,6 +19,10 @@
  * backup.bytes_per_second.
  */
 #define REREAD_SPEEDUP 2
+/* The place of a record is the index of its file in the catalog, followed by these bits: the bytes from the record's
+ * beginning to the end of the file, inverted so that places ascend. */
+#define PLACE_BITS 32
+#define PLACE_MASK ((UINT64_C(1) << PLACE_BITS) - 1)
 
 struct extraction {
     const struct extract_order *order;
@@ -27,13 +32,15 @@ struct extraction {
     size_t *route;       /* the *route*: the catalog indexes of the files to read, the last file first */
     size_t left;         /* how many files of the route are not yet fetched */
     struct point target; /* the revision to extract, and when the cluster had it */
+    uint64_t put_bytes;  /* as they would be in the file, if no key were replaced */
     bool inside;         /* the target is before the end of the last file */
 
     /* The file that is being read. */
     struct listed *entry;
     struct buffer bytes;
     struct reader records;
-    bool whole; /* all of this file applies, because the target is not before its end */
+    uint64_t place; /* of the last record */
+    bool whole;     /* all of this file applies, because the target is not before its end */
 
     /* The work on the temporary file. */
     struct progress phase;
@@ -61,7 +68,11 @@ static struct key_value pair_of(const struct record *r)
 
 static enum err take_record(struct extraction *x, const struct record *r)
 {
+    const struct extract_order *order = x->order;
     bool whole = x->whole;
+    if (order->divert != NULL && (r->kind == RECORD_PUT || r->kind == RECORD_DELETE)) {
+        return is_wanted(x, r) ? order->divert(order->divert_context, r, x->place) : OK;
+    }
     switch (r->kind) {
     case RECORD_MARK:
         return OK;
@@ -69,6 +80,10 @@ static enum err take_record(struct extraction *x, const struct record *r)
         const struct key_value pair = pair_of(r);
         if (!is_wanted(x, r)) {
             return OK;
+        }
+        x->put_bytes += 2 * r->name.size + r->value.size + TRANSFER_ROW_BYTES;
+        if (order->bytes_max != 0 && x->put_bytes > order->bytes_max) {
+            return ERR_TOO_LARGE;
         }
         return (listed_is_copy(x->entry) ? backup_writer_put_once : backup_writer_put)(x->writer, &pair);
     }
@@ -130,7 +145,8 @@ static enum err next_record(struct extraction *x, struct record *r)
         }
     }
     size_t before = x->records.size;
-    if (!record_next(&x->records, r) || (r->kind == RECORD_PUT && r->numbers[0] < 1)) {
+    x->place = (uint64_t)(x->entry - x->order->catalog->entries) << PLACE_BITS | (PLACE_MASK - before);
+    if (before > PLACE_MASK || !record_next(&x->records, r) || (r->kind == RECORD_PUT && r->numbers[0] < 1)) {
         problem_set(x->problem, "%s is damaged: a record cannot be read", archive_file_name(&x->entry->file).text);
         return ERR_CORRUPT;
     }
@@ -176,6 +192,9 @@ static enum err write_file(struct extraction *x, const struct extracted *out)
     enum err error = backup_writer_open(out->folder, out->cluster_id, &x->writer, x->problem);
     if (error != OK) {
         return error == ERR_DISK_FULL ? error : ERR_IO;
+    }
+    if (x->order->divert != NULL) {
+        error = x->order->divert(x->order->divert_context, NULL, 0);
     }
     while (error == OK && (error = next_record(x, &r)) == OK) {
         error = take_record(x, &r);
@@ -414,6 +433,33 @@ enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_i
     family_free(&family);
     bucket_close(&order.bucket);
     return error;
+}
+
+enum err extract_read(struct extract_reader *reader, uint64_t place, struct key_value *out, struct problem *problem)
+{
+    const struct extract_order *order = reader->order;
+    ASSERT(place >> PLACE_BITS < order->catalog->count);
+    const struct listed *entry = &order->catalog->entries[place >> PLACE_BITS];
+    if (entry != reader->entry) {
+        reader->entry = NULL;
+        enum err error = archive_file_fetch(order->bucket, &entry->file, &reader->bytes, problem);
+        if (error == OK) {
+            error = archive_file_open(order->settings, &entry->file, &reader->bytes, &reader->records, problem);
+        }
+        if (error != OK) {
+            return error == ERR_NOT_FOUND ? ERR_IO : error;
+        }
+        reader->entry = entry;
+    }
+    /* The file has its SHA-256, so it is the one that was read before. */
+    size_t left = (size_t)(PLACE_MASK - (place & PLACE_MASK));
+    ASSERT(left <= reader->records.size);
+    struct reader in = {.data = reader->records.data + reader->records.size - left, .size = left};
+    struct record r = {0};
+    bool found = record_next(&in, &r);
+    ASSERT(found && r.kind == RECORD_PUT);
+    *out = pair_of(&r);
+    return OK;
 }
 
 void extracted_free(struct extracted *x)

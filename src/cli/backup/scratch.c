@@ -75,10 +75,15 @@ static void sweep(const char *parent)
     (void)closedir(dir);
 }
 
-enum err scratch_make(const char **out, struct problem *problem)
+const char *scratch_parent(void)
 {
     const char *parent = getenv("TMPDIR");
-    parent = parent != NULL && parent[0] != '\0' ? parent : "/var/tmp";
+    return parent != NULL && parent[0] != '\0' ? parent : "/var/tmp";
+}
+
+enum err scratch_make(const char **out, struct problem *problem)
+{
+    const char *parent = scratch_parent();
     ASSERT(own.fd < 0);
     sweep(parent);
     (void)snprintf(own.path, sizeof(own.path), "%s/" PREFIX "XXXXXX", parent);

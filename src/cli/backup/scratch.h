@@ -10,6 +10,8 @@
 
 #include "base.h"
 
+/* TMPDIR or /var/tmp. */
+const char *scratch_parent(void);
 /* *out: borrowed until scratch_remove. ERR_IO. */
 MUST_USE enum err scratch_make(const char **out, struct problem *problem);
 /* The path of the file, which is BACKUP_WRITER_FILE in the folder. Borrowed likewise. */

@@ -5,13 +5,29 @@
 #include "cli/output/listing.h"
 #include "cli/output/progress.h"
 #include "cli/output/wall_time.h"
+#include "load.h"
+#include "store/host_files.h"
 
+#include <libgen.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #define FILES_UMASK 0027 /* as in the systemd unit, because the restored files hold all keys and values */
 /* For a migration from an older file of etcd. It covers 100,000 revisions a second for 11 days. */
 #define BUMP_ADVICE "100000000000"
+
+/* This part of the usable space stays free, for the log and for the writes until the replicas have moved. */
+#define SPARE_PART 8
+
+/* What a restore will do. */
+struct restore_plan {
+    struct backup_facts facts; /* a shallow copy, with the count of all keys */
+    int64_t revision;
+    bool awaits_replicas;
+    bool spreads;
+    uint64_t sizes[PARTITIONS_MAX]; /* if it spreads: of each partition */
+};
 
 static struct membership_policy configured_policy(const struct config *config)
 {
@@ -68,6 +84,68 @@ void restore_print_backup(const char *path, const struct backup_facts *f, const 
 
 /* ---- offline ------------------------------------------------------------------------------------- */
 
+/* Whether the backup is of a cluster with several nodes. An archive has no members, but its map names some. */
+static bool had_several_nodes(const struct backup_facts *f)
+{
+    bool several = strchr(f->members, ',') != NULL || (f->has_policy && f->policy.voters > 1);
+    for (size_t i = 0; i < f->partitions.count; i++) {
+        const struct partition *p = &f->partitions.items[i];
+        several = several || p->node_count > 1 || p->founder_count > 1;
+    }
+    return several;
+}
+
+bool restore_expects_others(const struct config *config, const struct backup_facts *f)
+{
+    bool may_grow = config->bootstrap || config_finds_others(config);
+    return config->member_count > 1 || config->expect > 1 || (may_grow && (f == NULL || had_several_nodes(f)));
+}
+
+uint64_t restore_room_bytes(const struct config *config)
+{
+    char path[PATH_MAX];
+    uint64_t free_bytes = 0;
+    (void)snprintf(path, sizeof(path), "%s", config->data_dir);
+    /* The restore creates the directory. If its parent is missing too, the restore says so. */
+    if (host_free_bytes(path, &free_bytes) != OK && host_free_bytes(dirname(path), &free_bytes) != OK) {
+        return UINT64_MAX;
+    }
+    uint64_t kept = MAX(config->store.low_space_bytes + config->store.reserve_bytes, RESTORE_ROOM_BYTES);
+    uint64_t usable = free_bytes - MIN(kept, free_bytes);
+    return usable - usable / SPARE_PART;
+}
+
+static enum err count_key(void *context, uint64_t change, struct view key, size_t value_bytes)
+{
+    struct restore_plan *plan = context;
+    UNUSED(change);
+    plan->sizes[partition_map_find(&plan->facts.partitions, key)] += load_row_bytes(key.size, value_bytes);
+    return OK;
+}
+
+static enum err choose_layout(const struct config *config, const struct restore_source *source,
+                              struct restore_plan *plan, struct problem *problem)
+{
+    const struct backup_facts *f = &plan->facts;
+    bool has_others = f->partitions.count > 0 && !source->is_drill && restore_expects_others(config, f);
+    plan->awaits_replicas = has_others && restore_policy_of(config, f).voters != 1;
+    plan->spreads = source->sizes != NULL || (has_others && f->bytes > restore_room_bytes(config));
+    if (plan->spreads && f->partitions.count == PARTITIONS_MAX) { /* group 0 would be one group too many */
+        problem_set(problem, "a store with %d partitions must fit on one node, but data_dir %s is too small",
+                    PARTITIONS_MAX, config->data_dir);
+        return ERR_DISK_FULL;
+    }
+    if (source->sizes != NULL) {
+        ASSERT(has_others);
+        memcpy(plan->sizes, source->sizes, sizeof(plan->sizes));
+        plan->facts.key_count = source->key_count;
+    } else if (plan->spreads && backup_each_key(source->backup, count_key, plan) != OK) {
+        problem_set(problem, "%s cannot be read", source->name);
+        return ERR_IO;
+    }
+    return OK;
+}
+
 static enum err choose_revision(const struct restore_source *source, int64_t *out, struct problem *problem)
 {
     const struct backup_facts *f = backup_facts(source->backup);
@@ -81,10 +159,15 @@ static enum err choose_revision(const struct restore_source *source, int64_t *ou
     return OK;
 }
 
-static void print_revision(const struct backup_facts *f, int64_t revision, bool migrates)
+static void print_revision(const struct restore_plan *plan, bool migrates)
 {
+    const struct backup_facts *f = &plan->facts;
+    const int64_t revision = plan->revision;
     if (revision > f->revision) {
         printf("revision       jumps to %" PRId64 " or more; earlier revisions are compacted, so watchers resync\n",
+               revision);
+    } else if (plan->spreads) {
+        printf("revision       continues from %" PRId64 ", but the history is lost, because only the keys are loaded\n",
                revision);
     } else if (migrates) {
         printf("revision       %" PRId64
@@ -117,9 +200,14 @@ static bool lists_a_node(const struct config *config, const struct partition *p)
     return false;
 }
 
-static void print_partitions(const struct partition_map *map, const struct config *config)
+static void print_partitions(const struct restore_plan *plan, const struct config *config)
 {
-    if (map->count > 0) {
+    const struct partition_map *map = &plan->facts.partitions;
+    if (plan->spreads) {
+        printf("partitions     %zu, as in the backup; they do not fit into the free space of this node or of TMPDIR, "
+               "so they\n               start empty and are loaded in a second step\n",
+               map->count);
+    } else if (map->count > 0) {
         printf("partitions     %zu, as in the backup; they start on this node and move as the other nodes join\n",
                map->count);
     } else if (config->partitions != NULL) {
@@ -132,6 +220,9 @@ static void print_partitions(const struct partition_map *map, const struct confi
                    "choose other nodes\n",
                    p->name, p->nodes[0]);
         }
+    }
+    if (plan->awaits_replicas) {
+        printf("writes         are rejected until their partition is replicated\n");
     }
 }
 
@@ -167,10 +258,11 @@ void restore_print_next(const struct config *config, bool migrates)
            "               Then start all nodes. The others join this one and receive the data\n");
 }
 
-static void print_json(const struct config *config, const struct restore_source *source, int64_t revision,
-                       const struct restored *done)
+static void print_json(const struct config *config, const struct restore_source *source,
+                       const struct restore_plan *plan, const struct restored *done)
 {
-    const struct backup_facts *f = backup_facts(source->backup);
+    const struct backup_facts *f = &plan->facts;
+    const int64_t revision = plan->revision;
     struct listing l = {.json = true};
     listing_object(&l, NULL);
     listing_text(&l, "data_dir", NULL, config->data_dir);
@@ -179,10 +271,15 @@ static void print_json(const struct config *config, const struct restore_source 
     listing_value(&l, "leases", NULL, "%" PRIu64, f->lease_count);
     listing_value(&l, "backup_revision", NULL, "%" PRId64, f->revision);
     listing_value(&l, "revision", NULL, "%" PRId64, revision);
-    listing_value(&l, "compact_revision", NULL, "%" PRId64, revision > f->revision ? revision : f->compact_revision);
+    listing_value(&l, "compact_revision", NULL, "%" PRId64,
+                  revision > f->revision || plan->spreads ? revision : f->compact_revision);
     listing_flag(&l, "sha256", NULL, source->file == NULL || source->file->has_digest || f->has_digest);
-    if (source->file == NULL) {
+    if (plan->spreads) {
+        listing_flag(&l, "needs_load", NULL, true);
+    } else if (source->file == NULL) {
         listing_value(&l, "hash", NULL, "%" PRIu32, source->hash);
+    }
+    if (source->file == NULL) {
         listing_id(&l, "backup_cluster_id", NULL, f->cluster_id);
         listing_value(&l, "backup_time_ms", NULL, "%" PRId64, source->time_ms);
     }
@@ -194,8 +291,8 @@ static void print_json(const struct config *config, const struct restore_source 
     listing_end(&l);
 }
 
-static enum err restore(const struct config *config, const struct restore_source *source, int64_t revision,
-                        struct restored *done, struct problem *problem)
+static enum err restore(const struct config *config, const struct restore_source *source,
+                        const struct restore_plan *plan, struct restored *done, struct problem *problem)
 {
     const struct config_member *listed = &config->members[config->node_index];
     struct member own = {0};
@@ -203,13 +300,15 @@ static enum err restore(const struct config *config, const struct restore_source
     memcpy(own.peer, listed->peer, sizeof(own.peer));
     memcpy(own.client, listed->client, sizeof(own.client));
     const struct backup_facts *f = backup_facts(source->backup);
-    bool loses_nothing = f->cluster_id == 0 && revision == f->revision; /* a migration from etcd */
+    bool loses_nothing = f->cluster_id == 0 && plan->revision == f->revision; /* a migration from etcd */
     const struct restore_settings settings = {
         .data_dir = config->data_dir,
         .cluster = config->cluster,
         .own = &own,
         .policy = restore_policy_of(config, backup_facts(source->backup)),
-        .revision = revision,
+        .revision = plan->revision,
+        .awaits_replicas = plan->awaits_replicas,
+        .awaited_bytes = plan->spreads ? plan->sizes : NULL,
         .origin = source->origin,
         .now_ms = loses_nothing ? 0 : (uint64_t)MAX(wall_time_now_ms(), 1),
         .seed = random_id(),
@@ -230,26 +329,29 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
 {
     struct restored *done = mem_zalloc(sizeof(*done));
     struct backup *b = source->backup;
-    int64_t revision = 0;
+    struct restore_plan plan = {.facts = *backup_facts(b)};
     struct problem problem = {""};
     bool json = arguments->output == OUTPUT_JSON;
-    enum err error = choose_revision(source, &revision, &problem);
+    enum err error = choose_revision(source, &plan.revision, &problem);
+    if (error == OK) {
+        error = choose_layout(config, source, &plan, &problem);
+    }
     if (error == OK && !json) {
-        restore_print_backup(source->name, backup_facts(b), source->file);
+        restore_print_backup(source->name, &plan.facts, source->file);
         printf("restored to    data directory %s of node %s\n", config->data_dir, config->node);
-        print_partitions(&backup_facts(b)->partitions, config);
+        print_partitions(&plan, config);
         print_policy(restore_policy_of(config, backup_facts(b)), backup_facts(b)->has_policy);
-        print_revision(backup_facts(b), revision, is_foreign(source->file));
+        print_revision(&plan, is_foreign(source->file));
         (void)fflush(stdout);
     }
     if (error == OK && !arguments->plan) {
         (void)umask(FILES_UMASK);
-        error = restore(config, source, revision, done, &problem);
+        error = restore(config, source, &plan, done, &problem);
     }
     if (error != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     } else if (json) {
-        print_json(config, source, revision, arguments->plan ? NULL : done);
+        print_json(config, source, &plan, arguments->plan ? NULL : done);
     } else if (arguments->plan) {
         printf("next           Nothing was changed. Rerun without --plan to restore\n");
     } else {
@@ -257,6 +359,10 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
                done->identity.cluster_id);
         if (!source->is_drill) {
             restore_print_next(config, is_foreign(source->file));
+        }
+        if (plan.spreads) {
+            printf(
+                "then           once all nodes run, rerun this command to load the keys. Keep the backup until then\n");
         }
     }
     mem_free(done);

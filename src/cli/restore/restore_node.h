@@ -23,7 +23,17 @@ struct restore_source {
     uint32_t hash;   /* of its keys */
     int64_t time_ms; /* when the cluster had them */
     const struct backup_origin *origin;
+    /* Not NULL: the store does not fit on this node, so `backup` has none of its key_count keys. These are the bytes of
+     * its partitions. */
+    const uint64_t *sizes;
+    uint64_t key_count;
 };
+/* How many bytes of a partitioned store a restore may put on this node. A larger store is spread: its partitions begin
+ * empty, and are loaded once the other nodes have joined (load.h). */
+uint64_t restore_room_bytes(const struct config *config);
+/* Whether other nodes are to join the restored one. If not, a restore neither spreads nor withholds writes. Without
+ * facts (NULL), whether that is possible. */
+bool restore_expects_others(const struct config *config, const struct backup_facts *f);
 /* Make the node's data directory from a backup, or with --plan only say what that would do. */
 enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config,
                            const struct restore_source *source);

@@ -2,11 +2,14 @@
 /*
  * restore_command.c: snapshot restore FILE. Without --prefix it works offline and makes the data directory that a
  * configuration names from a backup (restore_node.h); with --prefix it writes keys into a running cluster
- * (restore_keys.h). --plan checks everything and says what would happen.
+ * (restore_keys.h). If the configured node runs and awaits the backup, it loads the partitions (load.h). --plan checks
+ * everything and says what would happen.
  */
 #include "cli/commands.h"
+#include "cli/connection/credentials.h"
 #include "cli/keys/key_range.h"
 #include "cli/options.h"
+#include "cli/restore/load.h"
 #include "cli/restore/restore_keys.h"
 #include "cli/restore/restore_node.h"
 
@@ -85,16 +88,98 @@ static struct revision_past past_of(const struct source *source)
     return past;
 }
 
+/* ---- loading a running cluster ------------------------------------------------------------------- */
+
+/* The place of a row is its change. */
+static enum err add_key(void *load, uint64_t change, struct view key, size_t value_bytes)
+{
+    return load_add(load, load_partition_of(load, key), change, key.size + value_bytes, change);
+}
+
+static enum err explain(const struct source *file, enum err error, struct problem *problem)
+{
+    if (error != OK && error != ERR_DISK_FULL) {
+        problem_set(problem, "%s or a temporary file cannot be read: %s", file->path, err_text(error));
+    }
+    return error;
+}
+
+static enum err list_keys(void *context, struct load *load, struct problem *problem)
+{
+    const struct source *file = context;
+    return explain(file, backup_each_key(file->backup, add_key, load), problem);
+}
+
+static enum err read_pair(void *context, uint64_t change, struct key_value *out, struct problem *problem)
+{
+    const struct source *file = context;
+    return explain(file, backup_pair_at(file->backup, change, out), problem);
+}
+
+static enum err load_file(const struct cli_arguments *to_node, const struct awaited *awaited, struct source *file,
+                          struct problem *problem)
+{
+    const struct backup_facts *f = backup_facts(file->backup);
+    const struct backup_origin *origin = &awaited->origin;
+    if (origin->archive_end != 0 || origin->revision != awaited->revision) {
+        problem_set(problem, "the running cluster awaits the archive; use holdfastctl backup restore");
+        return ERR_INVALID;
+    }
+    if (f->partial || f->cluster_id != origin->cluster_id || f->revision != awaited->revision) {
+        problem_set(problem,
+                    "the running cluster awaits another snapshot: revision %" PRId64 " of the cluster %016" PRIx64
+                    ", but %s has revision %" PRId64 " of %016" PRIx64,
+                    awaited->revision, origin->cluster_id, file->path, f->revision, f->cluster_id);
+        return ERR_INVALID;
+    }
+    load_print(to_node, awaited, file->path, false);
+    if (to_node->plan) {
+        return OK;
+    }
+    const struct load_source source = {.revision = f->revision, .list = list_keys, .read = read_pair, .context = file};
+    enum err error = load_run(to_node, &source, problem);
+    if (error == OK) {
+        load_print(to_node, awaited, file->path, true);
+    }
+    return error;
+}
+
+/* The node is running. `problem` says so, and stays unless its cluster awaits a backup. */
+static enum err load_running(const struct cli_arguments *arguments, const struct config *config, const char *path,
+                             struct problem *problem)
+{
+    struct cli_arguments to_node;
+    struct awaited awaited;
+    struct source file = {0};
+    enum err error = ERR_BUSY_FILE;
+    if (load_awaits_restore(arguments, config, &to_node, &awaited)) {
+        error = source_open(path, false, &file, problem);
+    }
+    if (error == OK) {
+        error = load_file(&to_node, &awaited, &file, problem);
+    }
+    source_close(&file);
+    partition_map_free(&awaited.map);
+    credentials_free(&to_node.credentials);
+    return error;
+}
+
+/* ---- the command --------------------------------------------------------------------------------- */
+
 static enum cli_exit restore_file(const struct cli_arguments *arguments, const char *path)
 {
     struct config *config = mem_zalloc(sizeof(*config));
     struct problem problem = {""};
     struct source file = {0};
     enum cli_exit code = CLI_FAILED;
-    /* The directory comes first, because checking the backup may take long. */
-    if (config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
-        restore_look(config->data_dir, &problem) == OK && source_open(path, arguments->force, &file, &problem) == OK &&
-        check_founder(config, &file, &problem) == OK) {
+    enum err error = config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem);
+    if (error == OK) { /* the directory comes first, because checking the backup may take long */
+        error = restore_look(config->data_dir, &problem);
+    }
+    if (error == ERR_BUSY_FILE && load_running(arguments, config, path, &problem) == OK) {
+        code = CLI_OK;
+    } else if (error == OK && source_open(path, arguments->force, &file, &problem) == OK &&
+               check_founder(config, &file, &problem) == OK) {
         warn_of_fewer_voters(config, &file);
         const struct snapshot_restore_options *options = CLI_OPTIONS(arguments, snapshot_restore_options);
         const struct restore_source source = {.backup = file.backup,
@@ -113,8 +198,6 @@ static enum cli_exit restore_file(const struct cli_arguments *arguments, const c
     mem_free(config);
     return code;
 }
-
-/* ---- the command --------------------------------------------------------------------------------- */
 
 int command_snapshot_restore(const struct cli_arguments *arguments)
 {

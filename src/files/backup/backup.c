@@ -512,6 +512,7 @@ void backup_close(struct backup **b)
     (void)sqlite3_finalize(freed->scan);
     (void)sqlite3_finalize(freed->lease);
     (void)sqlite3_finalize(freed->first);
+    (void)sqlite3_finalize(freed->row);
     (void)sqlite3_finalize(freed->add);
     db_close(&freed->db);
     vfs_file_close(&freed->file);
@@ -570,6 +571,16 @@ enum err backup_scan_next(struct backup *b, struct backup_key *out)
     return below ? OK : ERR_NOT_FOUND;
 }
 
+static struct key_value pair_of(sqlite3_stmt *row)
+{
+    return (struct key_value){.key = db_column_view(row, 0),
+                              .value = db_column_view(row, 1),
+                              .create_revision = sqlite3_column_int64(row, 2),
+                              .mod_revision = sqlite3_column_int64(row, 3),
+                              .version = sqlite3_column_int64(row, 4),
+                              .lease = sqlite3_column_int64(row, 5)};
+}
+
 enum err backup_first_key(struct backup *b, struct view from, struct key_value *out)
 {
     static const char sql[] =
@@ -581,14 +592,39 @@ enum err backup_first_key(struct backup *b, struct view from, struct key_value *
         rc = sqlite3_step(b->first);
     }
     if (rc == SQLITE_ROW) {
-        *out = (struct key_value){.key = db_column_view(b->first, 0),
-                                  .value = db_column_view(b->first, 1),
-                                  .create_revision = sqlite3_column_int64(b->first, 2),
-                                  .mod_revision = sqlite3_column_int64(b->first, 3),
-                                  .version = sqlite3_column_int64(b->first, 4),
-                                  .lease = sqlite3_column_int64(b->first, 5)};
+        *out = pair_of(b->first);
     }
     return rc == SQLITE_DONE ? ERR_NOT_FOUND : error_of(rc);
+}
+
+enum err backup_each_key(struct backup *b, backup_visit_fn *visit, void *context)
+{
+    /* SQLite sorts the changes, so `history` is read in its own order. */
+    static const char sql[] = "SELECT change, key, length(value) FROM history"
+                              " WHERE change IN (SELECT change FROM current WHERE deleted = 0) ORDER BY change";
+    sqlite3_stmt *s = NULL;
+    enum err error = OK;
+    int rc = first_row(b, sql, &s);
+    for (; error == OK && rc == SQLITE_ROW; rc = sqlite3_step(s)) {
+        error = visit(context, db_column_u64(s, 0), db_column_view(s, 1), (size_t)db_column_u64(s, 2));
+    }
+    (void)sqlite3_finalize(s);
+    return error != OK ? error : error_of(rc);
+}
+
+enum err backup_pair_at(struct backup *b, uint64_t change, struct key_value *out)
+{
+    static const char sql[] =
+        "SELECT key, value, create_revision, change >> 20, version, lease FROM history WHERE change = ?1";
+    int rc = b->row == NULL ? sqlite3_prepare_v2(b->db.handle, sql, -1, &b->row, NULL) : sqlite3_reset(b->row);
+    if (rc == SQLITE_OK) {
+        db_bind_u64(b->row, 1, change);
+        rc = sqlite3_step(b->row);
+    }
+    if (rc == SQLITE_ROW) {
+        *out = pair_of(b->row);
+    }
+    return rc == SQLITE_DONE ? ERR_CORRUPT : error_of(rc);
 }
 
 enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl_s)

@@ -28,8 +28,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define RESTORE_GROUP      0
-#define RESTORE_ROOM_BYTES (UINT64_C(64) << 20) /* to stay free: for raft.db, and for what the node needs to start */
+#define RESTORE_GROUP 0
 
 /* ---- the table ----------------------------------------------------------------------------------- */
 
@@ -230,7 +229,7 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
     describe_cluster(b, s, member_id, &kv->configuration);
     kv->applied_index++;
     kv->applied_term++;
-    if (s->revision > kv->revision) {
+    if (s->revision > kv->revision || s->awaited_bytes != NULL) { /* a load has no history */
         kv->revision = s->revision;
         kv->compact_revision = kv->revision;
     }
@@ -247,7 +246,7 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
         goto out;
     }
     kv_writer_close(&writer); /* restore_groups changes the table on a connection of its own */
-    error = restore_groups(b, s->data_dir, &kv->configuration, batch, problem);
+    error = restore_groups(b, s, &kv->configuration, batch, problem);
     if (error != OK) {
         goto out;
     }
@@ -356,6 +355,7 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
     ASSERT(settings->cluster_id != 0);
     ASSERT(settings->revision >= b->facts.revision && settings->revision <= REVISION_MAX);
     ASSERT(b->facts.own || !settings->may_move);
+    ASSERT(b->facts.partitions.count > 0 || settings->awaited_bytes == NULL);
     memset(out, 0, sizeof(*out));
     problem->text[0] = '\0';
     enum err error = backup_check_whole(b, problem);
@@ -376,7 +376,7 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
         return error;
     }
     bool may_move = settings->may_move && b->facts.partitions.count == 0; /* if it cannot, copy_table checks again */
-    error = check_room(data_dir, may_move ? 0 : b->facts.bytes, problem);
+    error = check_room(data_dir, may_move || settings->awaited_bytes != NULL ? 0 : b->facts.bytes, problem);
     if (error != OK) {
         return error;
     }

@@ -22,15 +22,22 @@ struct target {
 
 /*
  * Makes the first partition map of the new cluster from the backup's map. The groups other than 0 are numbered again
- * from 1 on, in the order of their keys.
+ * from 1 on, in the order of their keys. Group 0 cannot be loaded, so its partition gets a new group if there is a
+ * load.
  */
-static void first_map(const struct partition_map *saved, const struct member *founder, struct partition_map *out)
+static void first_map(const struct backup *b, const struct restore_settings *s, const struct member *founder,
+                      struct partition_map *out)
 {
+    const struct partition_map *saved = &b->facts.partitions;
+    bool loads = s->awaited_bytes != NULL;
     *out = (struct partition_map){.version = 1, .next_group = 1};
     for (size_t i = 0; i < saved->count; i++) {
         struct partition p = saved->items[i];
-        p.group = p.group == 0 ? 0 : out->next_group++;
-        p.origin = PARTITION_BEGAN_SO;
+        p.group = p.group == 0 && !loads ? 0 : out->next_group++;
+        p.origin = loads ? PARTITION_BEGAN_EMPTY : PARTITION_BEGAN_SO;
+        p.awaited_revision = loads ? b->facts.revision : 0;
+        p.awaited_bytes = loads ? s->awaited_bytes[i] : 0;
+        p.awaits_replica = s->awaits_replicas && partition_wants_replicas(&p);
         p.first_from = p.first_to = (struct bytes){0};
         p.founder_count = p.group == 0 ? 0 : 1;
         p.first_level = p.group == 0 ? 0 : FEATURE_LEVEL_NEWEST;
@@ -307,17 +314,13 @@ enum err restore_groups_begin(const struct backup *b, const char *data_dir, stru
     return target_close(&t, error == OK ? copy_other_tables(b, &t) : error);
 }
 
-enum err restore_groups(const struct backup *b, const char *data_dir, const struct configuration *cluster,
-                        struct kv_batch *first, struct problem *problem)
+static enum err fill_groups(const struct backup *b, const char *data_dir, const struct configuration *cluster,
+                            const struct partition_map *map, struct kv_batch *first, struct problem *problem)
 {
-    struct partition_map map;
-    struct buffer encoded = {0};
     enum err error = OK;
     /* Rows move between tables of one format, so the tables are upgraded last. */
     const unsigned backup_level = (unsigned)(b->db.format - DB_FORMAT_0_1);
-    first_map(&b->facts.partitions, &cluster->members[0], &map);
-    kv_batch_add_system(first, view_of_text(KV_RANGES_ROW), view_of_text("1"), false);
-    for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
+    for (const struct partition *p = map->items; error == OK && p < map->items + map->count; p++) {
         if (p->group == 0) {
             add_range(first, p);
         } else {
@@ -325,19 +328,30 @@ enum err restore_groups(const struct backup *b, const char *data_dir, const stru
         }
     }
     if (error == OK) {
-        error = distribute_keys(b, data_dir, &map);
+        error = distribute_keys(b, data_dir, map);
     }
-    for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
+    for (const struct partition *p = map->items; error == OK && p < map->items + map->count; p++) {
         error = p->group != 0 ? link_leases(data_dir, p) : OK;
     }
-    for (size_t i = 0; error == OK && b->db.format >= KV_FORMAT_CHECKSUMS && i < partition_map_group_count(&map); i++) {
-        error = renew_checksums(data_dir, partition_map_group_at(&map, i)->group);
+    for (size_t i = 0; error == OK && b->db.format >= KV_FORMAT_CHECKSUMS && i < partition_map_group_count(map); i++) {
+        error = renew_checksums(data_dir, partition_map_group_at(map, i)->group);
     }
-    for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
+    for (const struct partition *p = map->items; error == OK && p < map->items + map->count; p++) {
         if (p->group != 0 && backup_level < cluster->feature_level) {
             error = write_state(data_dir, p, cluster, cluster->feature_level, first, problem);
         }
     }
+    return error;
+}
+
+enum err restore_groups(const struct backup *b, const struct restore_settings *s, const struct configuration *cluster,
+                        struct kv_batch *first, struct problem *problem)
+{
+    struct partition_map map;
+    struct buffer encoded = {0};
+    first_map(b, s, &cluster->members[0], &map);
+    kv_batch_add_system(first, view_of_text(KV_RANGES_ROW), view_of_text("1"), false);
+    enum err error = s->awaited_bytes == NULL ? fill_groups(b, s->data_dir, cluster, &map, first, problem) : OK;
     partition_map_encode(&map, &encoded);
     kv_batch_add_system(first, view_of_text(KV_MAP_ROW), view_of(encoded.data, encoded.size), false);
     kv_batch_add_system(first, view_of_text(KV_SAVED_MAP_ROW), view_of(NULL, 0), true);

@@ -14,12 +14,12 @@
 MUST_USE enum err restore_groups_begin(const struct backup *b, const char *data_dir, struct problem *problem);
 /*
  * Creates the other tables, and gives each group its keys in one pass over the backup. The table of group 0 must be
- * closed. Errors as above.
+ * closed. With s->awaited_bytes it only makes the map. Errors as above.
  *
  * cluster  the restored cluster, with one member
  * first    gets the system rows that the table of group 0 needs. The caller writes it; its revisions are set already
  */
-MUST_USE enum err restore_groups(const struct backup *b, const char *data_dir, const struct configuration *cluster,
-                                 struct kv_batch *first, struct problem *problem);
+MUST_USE enum err restore_groups(const struct backup *b, const struct restore_settings *s,
+                                 const struct configuration *cluster, struct kv_batch *first, struct problem *problem);
 
 #endif

@@ -97,6 +97,8 @@ static void take_proposal(struct multi_actor *a, struct raft_propose *request)
         multi_lease_end(a, request);
     } else if (command.op == COMMAND_COMPACT) {
         multi_compact_take(a, request);
+    } else if (command.op == COMMAND_TRANSFER) {
+        multi_load_take(a, request);
     } else if (REQUEST_CLIENT_OF(request->request_id) == a->requester.index ||
                route_of_command(a->routes.map, &command) == ROUTE_MULTI) {
         multi_commit_take(a, request);
@@ -251,6 +253,7 @@ static void destroy(void *self)
     multi_exports_free(a);
     multi_commits_free(a);
     multi_jobs_free(a);
+    id_map_free(&a->loads);
     MSG_FREE(a->state);
     routes_free(&a->routes);
     id_map_free(&a->requester.open);

@@ -7,6 +7,7 @@
  *   multi_lease.c      ends of leases, and the keys of a lease
  *   multi_compact.c    a client's compaction
  *   multi_transfer.c   carries out the split or merge of the map
+ *   multi_load.c       loads a partition from a backup
  *   multi_upkeep.c     automatic compaction and automatic split
  */
 #ifndef HOLDFAST_MULTI_JOB_H
@@ -82,6 +83,7 @@ void multi_write_take(struct multi_actor *a, struct raft_propose *request);
 void multi_lease_end(struct multi_actor *a, struct raft_propose *request);
 void multi_lease_keys(struct multi_actor *a, struct read_request *request);
 void multi_compact_take(struct multi_actor *a, struct raft_propose *request);
+void multi_load_take(struct multi_actor *a, struct raft_propose *request);
 /* These begin their job if it is needed and does not run. */
 void multi_transfer_start(struct multi_actor *a);
 void multi_upkeep_start(struct multi_actor *a);

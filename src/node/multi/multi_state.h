@@ -89,6 +89,7 @@ struct multi_actor {
     struct multi_job *transfer, *upkeep; /* the jobs of multi_transfer.c and multi_upkeep.c; NULL: not running */
     struct lease_batch *lease_batches;
     struct auto_compact auto_compact;
+    struct id_map loads;    /* the jobs of multi_load.c that conclude a load, by group */
     struct id_map expiries; /* jobs by the id of their lease */
 };
 
