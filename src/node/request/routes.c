@@ -62,6 +62,7 @@ uint32_t route_of_command(const struct partition_map *map, const struct command 
         return route_of_txn(map, command->body);
     case COMMAND_COMPACT:      /* concerns the history of all keys */
     case COMMAND_LEASE_REVOKE: /* its keys may be anywhere */
+    case COMMAND_TRANSFER:     /* from a client, it is a step of a load (multi_load.c) */
         return ROUTE_MULTI;
     case COMMAND_LEASE_GRANT:
     case COMMAND_LEASE_KEEPALIVE:
@@ -80,7 +81,6 @@ uint32_t route_of_command(const struct partition_map *map, const struct command 
     case COMMAND_FINISH:
     case COMMAND_RESOLVE:
     case COMMAND_DONE:
-    case COMMAND_TRANSFER:
     case COMMAND_RECOVERY:
     case COMMAND_LEASE_JOIN:
     case COMMAND_LEASE_COUNT:

@@ -216,6 +216,10 @@ static void send_write(struct client_actor *a, struct client_call *call)
         return;
     }
     access_stamp(a, call);
+    if (a->routes.map->may_await_replica && partition_map_withholds(a->routes.map, bytes_view(&call->step.command))) {
+        call_step_refuse(a, call, ERR_NOT_REPLICATED);
+        return;
+    }
     if (call->step.needs_space && meets_full_group(a, call)) {
         call_step_refuse(a, call, ERR_NO_SPACE_LEFT);
         return;
