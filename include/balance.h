@@ -28,6 +28,8 @@
 #include "placement.h"
 
 #define BALANCE_MOVES_MAX 32
+/* The disk space that a node needs during a load beside the rows: raft.db and the write-ahead logs grow by that much. */
+#define BALANCE_LOAD_LOG_BYTES (UINT64_C(64) << 20)
 
 /* A node's knowledge of all groups. All borrowed. */
 struct groups_view {

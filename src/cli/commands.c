@@ -628,6 +628,8 @@ static const struct usage_command commands[] = {
                 "must be empty. The node becomes the only member of a new cluster. Start the other nodes with empty "
                 "data directories; they join and replicate the data. The revision jumps ahead and earlier ones are "
                 "compacted, except for a file of etcd or kine.\n\n"
+                "If a partitioned store does not fit on the node, its partitions start empty. Rerun the command once "
+                "all nodes are running, to load them.\n\n"
                 "With --prefix, keys that clients modify during the restore are skipped.",
      .example = "holdfastctl snapshot restore backup.db -f /etc/holdfast/holdfast.conf\n"
                 "holdfastctl snapshot restore backup.db --prefix config/ --plan\n"
@@ -693,6 +695,8 @@ static const struct usage_command commands[] = {
      .details = "The data directory must be empty. The node becomes the only member of a new cluster with the old "
                 "cluster's partitions, users and leases, and with revisions higher than any the old cluster used. "
                 "Start the other nodes with empty data directories to join them.\n\n"
+                "If a partitioned store does not fit on the node, its partitions start empty. Rerun the command once "
+                "all nodes are running, to load them.\n\n"
                 "--drill rehearses disaster recovery on any machine that can read the archive. It restores into "
                 "DIR/data, writes DIR/holdfast.conf, and prints how to start and query that node. The node has a "
                 "different cluster name and no archive. Clients connect through a Unix socket in DIR, without "

@@ -176,7 +176,7 @@ static bool may_take(const struct model *m, const struct item *item, size_t at, 
     }
     const struct room *room = rooms_find(m->rooms, m->cluster->members[at].id);
     if (item->p->awaited_bytes != 0) {
-        return room != NULL && room->bytes >= m->promised[at] + item->p->awaited_bytes;
+        return room != NULL && room->bytes >= m->promised[at] + item->p->awaited_bytes + BALANCE_LOAD_LOG_BYTES;
     }
     return room == NULL || room->bytes / copies > item->report->size_bytes;
 }
@@ -184,7 +184,7 @@ static bool may_take(const struct model *m, const struct item *item, size_t at, 
 static bool is_overbooked(const struct model *m, size_t at)
 {
     const struct room *room = rooms_find(m->rooms, m->cluster->members[at].id);
-    return room != NULL && room->bytes < m->promised[at];
+    return room != NULL && room->bytes < m->promised[at] + BALANCE_LOAD_LOG_BYTES;
 }
 
 /* ---- repairs ----------------------------------------------------------------------------------------- */

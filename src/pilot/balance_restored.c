@@ -37,7 +37,7 @@ static uint64_t promised_to(const struct partition_map *map, const struct member
     for (const struct partition *p = map->items; p < map->items + map->count; p++) {
         bytes += placement_is_host(p, m->name) ? p->awaited_bytes : 0;
     }
-    return bytes;
+    return bytes > 0 ? bytes + BALANCE_LOAD_LOG_BYTES : 0;
 }
 
 bool balance_fits_load(const struct partition_map *map, const struct configuration *cluster, const struct rooms *rooms,

@@ -69,7 +69,7 @@ static enum err call(struct load_sender *s, enum method_kind method, const Proto
     while ((code = cli_call(&s->session, method, request, quietly, response)) != CLI_OK) {
         int status = s->session.answer.status;
         bool may_pass = code != CLI_FAILED || status == GRPC_UNAVAILABLE || status == GRPC_DEADLINE_EXCEEDED ||
-                        cli_session_lacks_room(&s->session);
+                        status == GRPC_RESOURCE_EXHAUSTED || cli_session_lacks_room(&s->session);
         if (!may_pass || grpc_channel_clock_ms() > until_ms) {
             problem_set(s->problem, "%s. Rerun the command to resume the load", s->session.problem);
             return ERR_CLOSED;

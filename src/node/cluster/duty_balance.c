@@ -49,6 +49,9 @@ void duty_balance_look(struct cluster_duties *d, uint64_t now_us)
     }
     partition_map_copy(&d->map, &next);
     bool is_restored = balance_restored(raft_settled_configuration(d->replica.core), &groups, &next);
+    if (is_restored) {
+        log_event(LOG_NOTICE, "restored partitions accept writes", "map_version=%" PRIu64, next.version + 1);
+    }
     bool moves = has_automatic && add_moves(d, &next, now_us);
     if (is_restored || moves) {
         next.version++;

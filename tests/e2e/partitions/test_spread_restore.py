@@ -51,7 +51,7 @@ class Restores(unittest.TestCase):
         self.assertGreater(stream.take().compact_revision, 0)
         call(client, "Lease/LeaseRevoke", ID=self.lease)
         self.assertEqual(client.range(*ALL, count_only=True).count, len(keys) - 3)
-        for words in (["partition", "merge", "h", "p"], ["check"]):
+        for words in (["partition", "merge", "h", "p"], ["check"], ["snapshot", "save", os.path.join(cluster.directory, "again.db")]):
             code, out, err = ctl.ctl(cluster.endpoints, *words)
             self.assertEqual(code, 0, out + err)
 

@@ -11,12 +11,12 @@ from harness import archive, cluster as e2e, ctl, disks, groups, rpc, spreading
 from harness.kv_calls import call, puts
 
 MIB = 1 << 20
-DISK_BYTES = int(os.environ.get("HOLDFAST_DISK_MIB", "192")) * MIB
+DISK_BYTES = 384 * MIB  # two thirds for the replicas, and the rest for raft.db and the write-ahead logs
 VALUE_BYTES = 64 << 10
 KEYS_IN_TXN = 8
 PREFIXES = "abcdefghi"
 SETTINGS = (groups.listed(PREFIXES[1:]).replace("}", "replicas = 3; }") +
-            f"store = {{ reserve_bytes = 0; low_space_bytes = {4 * MIB}; }};")
+            f"store = {{ reserve_bytes = 0; low_space_bytes = {16 * MIB}; }};")
 
 
 def digest(node):
@@ -34,7 +34,7 @@ class Large(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         """The store grows on one node with a large disk, one partition after the other."""
-        cls.old = archive.Archived(1, extra=SETTINGS)
+        cls.old = archive.Archived(1, "bytes_per_second = 0;", extra=SETTINGS)
         cls.addClassCleanup(cls.old.close)
         node = cls.old.start()["n1"]
         for prefix in PREFIXES:
@@ -50,7 +50,7 @@ class Large(unittest.TestCase):
         node.terminate()
 
     def restore(self, *words, interrupt=False):
-        cluster = e2e.Cluster(9, election_timeout_ms=2000, heartbeat_ms=200, raft=f"log_keep_bytes = {MIB};",
+        cluster = e2e.Cluster(9, election_timeout_ms=2000, heartbeat_ms=200,
                               extra=SETTINGS + f'backup = {{ to = "{self.old.archive}"; }};')
         self.addCleanup(cluster.close)
         for node in cluster:
@@ -81,14 +81,19 @@ class Large(unittest.TestCase):
         cluster.check_logs()
 
     def interrupt(self, cluster, load):
-        """Kills a leader and the command once all partitions have rows, although the backup has one after the other."""
+        """The command outlasts a leader crash, and is then killed. All partitions grow together, although the backup has
+        one after the other."""
         self.addCleanup(load.close)
-        one = cluster["n1"]
-        e2e.wait_until(lambda: all(p.size_bytes > MIB for p in groups.ask(one).partitions), "all are loading", 10 * e2e.LIMIT_S)
-        load.close()
-        leader = next(cluster[p.leader] for p in groups.ask(one).partitions if p.leader not in ("", "n1"))
+
+        def have(size):
+            partitions = groups.ask(cluster["n1"]).partitions
+            return all(p.size_bytes > size for p in partitions) and partitions
+        partitions = e2e.wait_until(lambda: have(MIB), "all partitions are loading", 10 * e2e.LIMIT_S)
+        leader = next(cluster[p.leader] for p in partitions if p.leader not in ("", "n1"))
         leader.kill9()
         leader.start()
+        e2e.wait_until(lambda: have(DISK_BYTES // 10), "the load continues", 10 * e2e.LIMIT_S)
+        load.close()
 
     def test_a_snapshot(self):
         self.restore("snapshot", "restore", self.snapshot)

@@ -459,7 +459,66 @@ static void a_group_is_reached_through_a_majority_of_its_voters(void)
     CU_ASSERT_EQUAL(count_unreached("d"), 1);
 }
 
-SUITE("balance", TEST(new_members_get_their_share_by_the_fewest_moves), TEST(large_and_busy_partitions_weigh_more),
+static bool fits_load(void)
+{
+    char reason[PILOT_REASON_MAX];
+    return balance_fits_load(&map, &cluster, &rooms, reason);
+}
+
+/* Member a has the restored node's empty partitions, and a disk that is too small for its share of them. */
+static void partitions_that_await_a_backup_go_where_they_will_fit(void)
+{
+    members("-------");
+    for (size_t i = 0; i < 6; i++) {
+        partition_on("a");
+        partitions[i].awaited_revision = 7;
+        partitions[i].awaited_bytes = GIB;
+    }
+    CU_ASSERT_FALSE(fits_load());
+    CU_ASSERT_STRING_EQUAL(decide(true), "");
+    for (size_t i = 0; i < cluster.count; i++) {
+        (void)rooms_note(&rooms, i + 1, (i == 0 ? 0 : 4 * GIB) + BALANCE_LOAD_LOG_BYTES);
+    }
+    CU_ASSERT_FALSE(fits_load());
+    for (size_t moves = 0; decide(true)[0] != '\0'; moves++) { /* no move waits for the one before */
+        CU_ASSERT_FATAL(moves < 100 && decision.is_free);
+        begin();
+    }
+    CU_ASSERT_EQUAL(replicas_on(0), 0);
+    CU_ASSERT_TRUE(fits_load());
+    partitions[0].awaits_replica = true;
+    CU_ASSERT_FALSE(fits_load());
+}
+
+static bool restored_accepts_writes(void)
+{
+    const struct groups_view all = groups();
+    partitions[0].awaits_replica = true;
+    bool is_changed = balance_restored(&cluster, &all, &map);
+    CU_ASSERT_EQUAL(is_changed, !partitions[0].awaits_replica);
+    return is_changed;
+}
+
+static void a_restored_partition_waits_for_voters_in_its_group_and_in_group_0(void)
+{
+    members("---");
+    struct group_report *report = partition_on("ab");
+    CU_ASSERT_TRUE(restored_accepts_writes());
+    report->flags[1] = REPLICA_VOTES | REPLICA_READY; /* the change is not committed */
+    CU_ASSERT_FALSE(restored_accepts_writes());
+    arrive(0);
+    cluster.count = 1;
+    CU_ASSERT_FALSE(restored_accepts_writes());
+    cluster.policy.voters = 1;
+    CU_ASSERT_TRUE(restored_accepts_writes());
+    cluster.policy.voters = 3;
+    partitions[0].voters = 1;
+    CU_ASSERT_TRUE(restored_accepts_writes());
+}
+
+SUITE("balance", TEST(partitions_that_await_a_backup_go_where_they_will_fit),
+      TEST(a_restored_partition_waits_for_voters_in_its_group_and_in_group_0),
+      TEST(new_members_get_their_share_by_the_fewest_moves), TEST(large_and_busy_partitions_weigh_more),
       TEST(noise_moves_nothing), TEST(a_move_waits_for_the_one_before_but_not_for_ever),
       TEST(repairs_come_first_and_wait_only_for_repairs), TEST(a_partition_gets_its_number_of_replicas),
       TEST(a_target_is_steady_and_has_room), TEST(replicas_leave_a_sick_member_only_for_a_sound_one),
