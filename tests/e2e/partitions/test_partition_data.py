@@ -10,6 +10,7 @@ import unittest
 
 from harness import cluster as e2e, ctl, groups, watching
 from harness.kv_calls import ALL, FOUR, call, grant, keys_of, puts, refusal
+from harness.revision_times import marked_put
 
 
 def rows(node, group, sql):
@@ -189,6 +190,16 @@ class OwnClusters(unittest.TestCase):
         self.assertEqual(one.client.range("a").kvs[0].mod_revision, one.client.range("z").kvs[0].mod_revision)
         self.assertEqual(keys_of(one.client, resting[-1].lease), [resting[-1].key])
         self.assertIn("readers", ctl.etcdctl(one.client_address, "role", "list")[1])
+        cluster.stop()
+
+    def test_a_snapshot_knows_the_times_of_its_revisions(self):
+        cluster, one = self.start(1, FOUR)
+        backup = os.path.join(cluster.directory, "backup.db")
+        for key in "az":
+            marked_put(one.client, key)
+        self.assertEqual(ctl.ctl(one.client_address, "snapshot", "save", backup)[0], 0)
+        with contextlib.closing(sqlite3.connect(f"file:{backup}?immutable=1", uri=True)) as db:
+            self.assertEqual(db.execute("SELECT time_utc IS NOT NULL FROM history_times WHERE key = 'z'").fetchall(), [(1,)])
         cluster.stop()
 
     def test_snapshots_keep_the_history_during_splits_merges_and_compactions(self):

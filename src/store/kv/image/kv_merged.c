@@ -237,8 +237,9 @@ enum parameter { CHANGE = 1, KEY, CREATE_REVISION, VERSION, LEASE, DELETED, PREV
 #define ADD_ROW "INSERT INTO history_rows VALUES(" KV_WITH_CHECKSUM("?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9") ", 0)"
 /* The depth only decides how far later rows jump back, so it begins again at 1. */
 #define ADD_NEWEST \
-    "REPLACE INTO current SELECT " KV_WITH_CHECKSUM("?2, ?1, ?3, ?4, ?5, 1, ?6") \
-    " WHERE NOT EXISTS(SELECT 1 FROM current WHERE key = ?2 AND change > ?1)"
+    "INSERT INTO current VALUES(" KV_WITH_CHECKSUM("?2, ?1, ?3, ?4, ?5, 1, ?6") ") ON CONFLICT(key) DO UPDATE" \
+    " SET change = ?1, create_revision = ?3, version = ?4, lease = ?5, deleted = ?6, checksum = excluded.checksum" \
+    " WHERE change < ?1"
 /* clang-format on */
 
 static int history_begin(struct kv_merged *s, int64_t revision)
