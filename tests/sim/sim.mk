@@ -29,7 +29,7 @@ $(OUT)/tests/unit/sim/test_runner: $(OUT)/tests/unit/sim/test_runner.o $(OUT)/te
 SIM      := $(OUT)/tests/sim/sim
 SIM_CORE := $(filter-out src/base/stopwatch.c,\
 	$(wildcard $(addprefix src/,$(addsuffix /*.c,base command config auth pilot partition raft kv kv/* store store/* store/*/*)))) \
-	$(wildcard $(addprefix src/files/,*.c backup/*.c restore/*.c salvage/*.c)) \
+	$(wildcard $(addprefix src/files/,*.c backup/*.c restore/*.c)) \
 	src/net/peer_handshake.c src/net/peer_wire.c \
 	$(addprefix src/node/,node.c message.c node_metrics.c service/timer_actor.c) \
 	src/actor/limits.c src/node/client/rpc/client_watch.c $(wildcard src/node/client/call/*.c) \

@@ -107,6 +107,22 @@ class KeptData(unittest.TestCase):
             self.check_answers(node, expected, True, history=False)
         cluster.check_logs()
 
+    def test_a_salvage_of_files_that_today_s_version_has_never_opened(self) -> None:
+        for name in ("0.2-partitions", "0.5-one", "0.5-partitions"):
+            cluster = e2e.Cluster(1, name="kept")
+            self.addCleanup(cluster.close)
+            with self.subTest(name), tarfile.open(DATA / f"{name}.tar.xz") as archive:
+                archive.extractall(cluster.directory)
+                node, backup = cluster["n1"], f"{cluster.directory}/salvaged.db"
+                node.write_config()
+                code, out, err = e2e.run([e2e.HOLDFASTCTL, "snapshot", "salvage", backup, "-f", node.config_path])
+                self.assertEqual((code, "may be incomplete" in out, "cannot be used" in out), (0, "part" in name, False), out + err)
+                node.wipe()
+                self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", backup, "-f", node.config_path])[0], 0)
+                cluster.start()
+                expected = json.loads((pathlib.Path(cluster.directory) / "expected.json").read_text(encoding="utf-8"))
+                self.check_answers(node, expected, True, history=False)
+
     def test_one_group_of_0_2(self) -> None:
         self.check_with_backup("0.2-one", "")
 

@@ -58,29 +58,36 @@ static bool is_sound(const struct salvage *s)
     return s->gap_count == 0 && !s->lacks_users && !s->lacks_leases;
 }
 
-static bool has_gap(const struct salvage *s, uint32_t group)
-{
-    bool has = false;
-    for (size_t i = 0; i < s->gap_count; i++) {
-        has = has || s->gaps[i].group == group;
-    }
-    return has;
-}
-
-static void print_text(const struct salvage *s, const char *path)
+/* What the backup will have, as far as it is known before the keys are read. */
+static void print_plan(const struct salvage *s, FILE *out)
 {
     char keys[PARTITION_RANGE_TEXT_MAX];
     for (const struct salvage_range *r = s->ranges; r < s->ranges + s->count; r++) {
         if (!r->missing) {
-            printf("group %" PRIu32 " has %s%s up to revision %" PRId64 "\n", r->group,
-                   has_gap(s, r->group) ? "only a part of " : "", keys_text(r, keys), r->revision);
+            fprintf(out, "group %" PRIu32 " has %s up to revision %" PRId64 "%s%s\n", r->group, keys_text(r, keys),
+                    r->revision, r->goes_back ? "; its later changes are left out" : "",
+                    r->lacks_tail ? "; the end of its log in raft.db cannot be used" : "");
         }
     }
+    if (s->cut != 0) {
+        fprintf(out,
+                "A group lacks its part of a transaction, so the groups concerned go back to revision %" PRId64
+                ". Another survivor may have newer group-N directories.\n",
+                s->cut);
+    }
+    if (s->may_be_torn && s->count > 1) {
+        fprintf(out, "The last transactions over several partitions may be incomplete, because a group's files are "
+                     "corrupt or from before holdfast 0.6.\n");
+    }
+    (void)fflush(out);
+}
+
+static void print_saved(const struct salvage *s, const char *path)
+{
     if (s->gap_count > 0) {
         printf("Damaged keys are left out, and %" PRIu64 " are saved. Keep a copy of %s.\n", s->key_count, s->data_dir);
     }
-    printf("Later writes are missing.%s\nSnapshot saved at %s\n",
-           s->count > 1 ? " The last transactions over several partitions may be incomplete." : "", path);
+    printf("Writes that this node has not received are missing.\nSnapshot saved at %s\n", path);
 }
 
 static void print_json(const struct salvage *s)
@@ -95,6 +102,7 @@ static void print_json(const struct salvage *s)
         listing_value(&l, "group", NULL, "%" PRIu32, r->group);
         listing_flag(&l, "missing", NULL, r->missing);
         listing_value(&l, "revision", NULL, "%" PRId64, r->revision);
+        listing_flag(&l, "goes_back", NULL, r->goes_back);
         listing_close(&l);
     }
     listing_end(&l);
@@ -179,19 +187,23 @@ int command_snapshot_salvage(const struct cli_arguments *arguments)
     bool good = config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
                 data_dir_take(config->data_dir, false, &problem) == OK &&
                 salvage_look(config->data_dir, &s, &problem) == OK;
+    bool is_json = arguments->output == OUTPUT_JSON;
     if (good && !is_complete(&s) && !arguments->force) {
         problem_set(
             &problem,
             "nothing saved; copy these directories from another stopped node, or leave their keys out with --force");
         good = false;
     }
-    good = good && save(&s, path, arguments->force, &problem);
+    if (good && (!is_json || s.cut != 0)) {
+        print_plan(&s, is_json ? stderr : stdout);
+    }
+    good = good && (arguments->plan || save(&s, path, arguments->force, &problem));
     if (!good) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
-    } else if (arguments->output == OUTPUT_JSON) {
+    } else if (is_json) {
         print_json(&s);
-    } else {
-        print_text(&s, path);
+    } else if (!arguments->plan) {
+        print_saved(&s, path);
     }
     salvage_free(&s);
     config_free(config);

@@ -5,8 +5,10 @@
 #include "command.h"
 #include "files/key_claims.h"
 #include "kv_check.h"
+#include "store/kv/kv_batch.h"
 #include "store/kv/kv_schema.h"
 #include "salvage_rows.h"
+#include "salvage_tail.h"
 #include "store/sqlite/vfs_file.h"
 
 #include <stdio.h>
@@ -21,9 +23,11 @@ struct table {
     uint64_t map_version;       /* the version of the partition map that last changed this table's range */
     uint64_t cluster_id;        /* 0: not known */
     bool has_state;
+    struct salvage_tail tail;
 };
 
-struct tables {
+struct salvage_tables {
+    struct salvage_log *log; /* open during salvage_look */
     struct partition_map map;
     size_t count;
     struct table items[TABLES_MAX];
@@ -33,7 +37,7 @@ struct tables {
 
 /* ---- reading the tables ------------------------------------------------------------------------------ */
 
-static enum err take_row(struct tables *all, struct table *t, struct view name, struct view value)
+static enum err take_row(struct salvage_tables *all, struct table *t, struct view name, struct view value)
 {
     const size_t prefix = strlen(KV_RANGE_ROW_PREFIX);
     if (view_equal(name, view_of_text(KV_MAP_ROW)) && t->range.group == 0) {
@@ -59,11 +63,31 @@ static enum err seek_system(struct sound_rows *rows)
     return there ? sound_rows_seek(rows, TABLE_SYSTEM, view_of(NULL, 0)) : ERR_NOT_FOUND;
 }
 
-static enum err read_table(const char *data_dir, struct tables *all, struct table *t, struct problem *problem)
+/* Replaces what the table's own rows have said. */
+static enum err take_tail(struct salvage_tables *all, struct table *t)
+{
+    const struct group_state *state = &t->tail.state;
+    bytes_free(&t->range.from);
+    bytes_free(&t->range.to);
+    t->map_version = t->tail.map_version;
+    t->serves = t->map_version != 0 && !state->serves_none;
+    t->has_state = t->has_state || t->tail.batch != NULL;
+    t->range.missing = t->map_version == 0;
+    t->range.revision = state->revision;
+    t->range.from = bytes_copy(bytes_view(&state->from));
+    t->range.to = bytes_copy(bytes_view(&state->to));
+    if (t->range.group != 0 || t->tail.map.size == 0) {
+        return OK;
+    }
+    partition_map_free(&all->map);
+    return partition_map_decode(bytes_view(&t->tail.map), &all->map);
+}
+
+static enum err read_table(const char *data_dir, struct salvage_tables *all, struct table *t, struct problem *problem)
 {
     struct sound_rows rows;
     struct kv_meta meta = {0};
-    struct kv_state state;
+    struct kv_state state = {0};
     enum err error = sound_rows_open(&rows, data_dir, t->range.group, t->range.generation, problem);
     if (error != OK) {
         goto out;
@@ -82,17 +106,26 @@ out:
     t->has_state = meta.applied_index > 0;
     t->range.missing = t->range.missing || (rows.skipped && !t->serves); /* its range may be among the damaged rows */
     sound_rows_close(&rows);
-    return error == ERR_NOT_FOUND ? OK : error;
+    if (error != ERR_NOT_FOUND) {
+        return error;
+    }
+    bool is_meta_sound = state.applied_index == meta.applied_index;
+    meta.generation = t->range.generation;
+    if (is_meta_sound) {
+        salvage_tail_apply(all->log, t->range.group, &meta, &t->tail);
+    }
+    t->range.lacks_tail = !is_meta_sound || t->tail.is_incomplete;
+    return t->tail.is_applied ? take_tail(all, t) : OK;
 }
 
-static enum err add_table(const char *data_dir, uint32_t group, struct tables *all, struct problem *problem)
+static enum err add_table(const char *data_dir, uint32_t group, struct salvage_tables *all, struct problem *problem)
 {
     struct table *t = &all->items[all->count++];
     char *path = NULL;
     bool there = false;
     t->range = (struct salvage_range){.group = group, .missing = true};
     problem->text[0] = '\0';
-    enum err error = kv_generation_find(data_dir, group, 0, &t->range.generation);
+    enum err error = kv_generation_find(data_dir, group, salvage_log_generation(all->log, group), &t->range.generation);
     if (error != OK) {
         goto out;
     }
@@ -122,7 +155,7 @@ out:
 
 /* ---- choosing ---------------------------------------------------------------------------------------- */
 
-static void collect_claims(struct tables *all)
+static void collect_claims(struct salvage_tables *all)
 {
     const struct partition_transfer *transfer = &all->map.transfer;
     for (size_t i = 0; i < all->count; i++) {
@@ -136,7 +169,14 @@ static void collect_claims(struct tables *all)
         }
         /* A source that has given its keys away keeps their rows until the map leaves the phase "switching". */
         bool is_source = t->range.group == transfer->source && !t->range.missing;
-        if (is_source && transfer->phase == TRANSFER_SWITCHING && t->map_version > transfer->id) {
+        const struct group_state *state = &t->tail.state;
+        if (state->holds_moved) {
+            all->claims[all->claim_count++] = (struct key_claim){.kind = KEY_CLAIM_MOVING,
+                                                                 .from = bytes_view(&state->moved_from),
+                                                                 .to = bytes_view(&state->moved_to),
+                                                                 .table = i};
+        } else if (is_source && transfer->phase == TRANSFER_SWITCHING && t->map_version > transfer->id &&
+                   state->transfer_dropped == 0) {
             all->claims[all->claim_count++] = (struct key_claim){.kind = KEY_CLAIM_MOVING,
                                                                  .from = bytes_view(&transfer->from),
                                                                  .to = bytes_view(&transfer->to),
@@ -146,7 +186,7 @@ static void collect_claims(struct tables *all)
 }
 
 /* Adds the range that begins with this key, and returns its end. */
-static struct view add_range(struct salvage *s, const struct tables *all, struct view from)
+static struct view add_range(struct salvage *s, const struct salvage_tables *all, struct view from)
 {
     const struct partition *p = &all->map.items[partition_map_find(&all->map, from)];
     struct view to = bytes_view(&p->to);
@@ -174,19 +214,117 @@ static enum err look_without_map(struct salvage *s, const struct table *t, struc
         return ERR_CORRUPT;
     }
     ARRAY_RESERVE(s->ranges, s->capacity, 1);
-    s->ranges[s->count++] = (struct salvage_range){.generation = t->range.generation, .revision = t->range.revision};
+    s->ranges[s->count++] = (struct salvage_range){
+        .generation = t->range.generation, .revision = t->range.revision, .lacks_tail = t->range.lacks_tail};
     return OK;
 }
 
-static enum err look_by_map(struct salvage *s, struct tables *all, struct problem *problem)
+/* ---- the cut ----------------------------------------------------------------------------------------- */
+
+static struct table *table_of(struct salvage_tables *all, uint32_t group)
+{
+    for (struct table *t = all->items; t < all->items + all->count; t++) {
+        if (t->range.group == group) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
+static bool has_range(const struct salvage *s, uint32_t group, bool missing)
+{
+    bool has = false;
+    for (const struct salvage_range *r = s->ranges; r < s->ranges + s->count; r++) {
+        has = has || (r->group == group && r->missing == missing);
+    }
+    return has;
+}
+
+/* Whether a table has adopted keys of the group. */
+static bool has_heir(const struct salvage_tables *all, uint32_t group)
+{
+    bool has = false;
+    for (const struct table *t = all->items; t < all->items + all->count; t++) {
+        const struct ledger_partner *partner = ledger_find(&t->tail.state.ledger, group);
+        has = has || (partner != NULL && partner->moved_revision != 0);
+    }
+    return has;
+}
+
+/*
+ * The table's state for recovery_find_cut; it borrows from the table. False: there is nothing to compare.
+ *
+ * If the target of a split or merge has not adopted its keys here, they are read as of that transfer. The target may
+ * have shared later revisions all the same, so it counts as a group that lacks them, even if it has no table.
+ */
+static bool state_of(struct salvage *s, const struct table *t, struct group_state *out)
+{
+    const uint32_t group = t->range.group;
+    bool is_read = has_range(s, group, false);
+    if (t->range.missing && !has_range(s, group, true)) {
+        *out = (struct group_state){.group = group, .revision = 1, .has_ledger = true};
+        group_state_force(out, out->revision);
+        return !has_heir(s->tables, group); /* otherwise it has been merged, which group 0 does not know yet */
+    }
+    *out = t->tail.state;
+    bool is_target = out->transfer_role == TRANSFER_EXPECTS || out->transfer_role == TRANSFER_HAS_ALL;
+    bool is_new = group != 0 && out->serves_none && out->transfer_id == 0;
+    out->serves_none = !is_read && !is_target && !is_new;
+    s->may_be_torn = s->may_be_torn || (is_read && !out->has_ledger);
+    return out->has_ledger && (is_read || !has_range(s, group, true));
+}
+
+static enum err find_cut(struct salvage *s, struct salvage_tables *all, struct problem *problem)
+{
+    struct group_state *states = mem_zalloc(all->count * sizeof(*states));
+    size_t count = 0;
+    for (const struct table *t = all->items; t < all->items + all->count; t++) {
+        count += state_of(s, t, &states[count]) ? 1 : 0;
+    }
+    const struct recovery_cut cut = recovery_find_cut(states, count);
+    for (const struct group_state *state = states; state < states + count; state++) {
+        for (struct salvage_range *r = s->ranges; state->goes_back && r < s->ranges + s->count; r++) {
+            if (r->group == state->group && !r->missing) {
+                r->goes_back = true;
+                r->revision = s->cut = cut.revision;
+            }
+        }
+    }
+    if (cut.compacted != NULL) {
+        problem_set(problem,
+                    "nothing saved: the groups agree only up to revision %" PRId64 ", but group %" PRIu32
+                    " has compacted its history up to %" PRId64 ". Copy newer group-N directories from another "
+                    "stopped node, or restore a backup",
+                    cut.revision, cut.compacted->group, cut.compacted->compact_revision);
+    }
+    mem_free(states);
+    return cut.compacted != NULL ? ERR_COMPACTED : OK;
+}
+
+/* ---- the plan ---------------------------------------------------------------------------------------- */
+
+/* Group 0 may not have the last splits yet. */
+static uint32_t last_group(const struct salvage_tables *all)
+{
+    uint32_t last = all->map.next_group;
+    for (const struct table *t = all->items; t < all->items + all->count; t++) {
+        const struct ledger *ledger = &t->tail.state.ledger;
+        for (size_t i = 0; i < ledger->count; i++) {
+            last = MAX(ledger->partners[i].group, last);
+        }
+    }
+    return last;
+}
+
+static enum err look_by_map(struct salvage *s, struct salvage_tables *all, struct problem *problem)
 {
     enum err error = OK;
-    for (size_t i = 0; error == OK && i < partition_map_group_count(&all->map); i++) {
-        uint32_t group = partition_map_group_at(&all->map, i)->group;
-        error = group != 0 ? add_table(s->data_dir, group, all, problem) : OK;
-    }
-    if (error == OK && all->count < ARRAY_COUNT(all->items)) { /* group 0 may not have written the last split yet */
-        error = add_table(s->data_dir, all->map.next_group, all, problem);
+    uint32_t last = last_group(all);
+    for (uint32_t group = 1; error == OK && group <= last && all->count < TABLES_MAX; group++) {
+        if (!partition_map_has_ended(&all->map, group)) {
+            error = add_table(s->data_dir, group, all, problem);
+            last = last_group(all);
+        }
     }
     if (error != OK) {
         return error;
@@ -196,24 +334,22 @@ static enum err look_by_map(struct salvage *s, struct tables *all, struct proble
     do {
         from = add_range(s, all, from);
     } while (from.size > 0);
-    return OK;
+    return find_cut(s, all, problem);
 }
 
 enum err salvage_look(const char *data_dir, struct salvage *out, struct problem *problem)
 {
-    struct tables *all = mem_zalloc(sizeof(*all));
+    struct salvage_tables *all = mem_zalloc(sizeof(*all));
+    all->log = salvage_log_open(data_dir);
     enum err error = add_table(data_dir, 0, all, problem);
-    *out = (struct salvage){.data_dir = data_dir, .generation = all->items[0].range.generation};
+    *out = (struct salvage){.data_dir = data_dir, .generation = all->items[0].range.generation, .tables = all};
     if (error == OK) {
         error = all->map.count == 0 ? look_without_map(out, &all->items[0], problem) : look_by_map(out, all, problem);
     }
+    salvage_log_close(&all->log);
     for (struct table *t = all->items; t < all->items + all->count; t++) {
         out->revision = MAX(t->range.revision, out->revision);
-        bytes_free(&t->range.from);
-        bytes_free(&t->range.to);
     }
-    partition_map_free(&all->map);
-    mem_free(all);
     return error;
 }
 
@@ -228,6 +364,16 @@ static void ranges_free(struct salvage_range *ranges, size_t count)
 
 void salvage_free(struct salvage *s)
 {
+    struct salvage_tables *all = s->tables;
+    for (size_t i = 0; all != NULL && i < all->count; i++) {
+        bytes_free(&all->items[i].range.from);
+        bytes_free(&all->items[i].range.to);
+        salvage_tail_free(&all->items[i].tail);
+    }
+    if (all != NULL) {
+        partition_map_free(&all->map);
+    }
+    mem_free(all);
     ranges_free(s->ranges, s->count);
     ranges_free(s->gaps, s->gap_count);
     *s = (struct salvage){0};
@@ -239,8 +385,10 @@ void salvage_free(struct salvage *s)
 struct walk {
     struct salvage *s;
     const struct salvage_range *range;
+    const struct salvage_tail *tail;
+    size_t tail_at; /* the next of its rows */
     struct sound_rows rows;
-    struct buffer saved; /* the last key that was saved */
+    struct buffer saved; /* the last key that was saved from the table */
 };
 
 /* Call it with each key that is saved. If damage was passed since the last one, it records the gap between the two. */
@@ -259,11 +407,25 @@ static void note_gap(struct walk *w, struct view next)
     buffer_append(&w->saved, next.data, next.size);
 }
 
-/* Reads the next keys. *done: the range has no more. */
-static enum err read_part(struct walk *w, struct result *part, bool *done)
+static void add_value(struct walk *w, const struct kv_history *row, struct result *part)
+{
+    const struct key_value pair = {.key = row->key,
+                                   .value = row->value,
+                                   .create_revision = row->create_revision,
+                                   .mod_revision = change_revision(row->change),
+                                   .version = row->version,
+                                   .lease = row->lease};
+    if (!row->deleted && !salvage_tail_ends(w->tail, row->change)) {
+        result_add(part, &pair, false);
+        w->s->key_count++;
+    }
+}
+
+/* Reads the next keys that the tail has not changed. *done: the range has no more. */
+static enum err read_table_part(struct walk *w, struct result *part, bool *done)
 {
     while (part->bytes < PART_BYTES) {
-        struct kv_history row;
+        struct kv_history row = {0};
         enum err error = sound_rows_next(&w->rows);
         const struct kv_current current = kv_cursor_current(&w->rows.cursor);
         if (error != OK || !key_is_before_end(current.key, bytes_view(&w->range->to))) {
@@ -271,44 +433,69 @@ static enum err read_part(struct walk *w, struct result *part, bool *done)
             *done = true;
             return error == ERR_NOT_FOUND ? OK : error;
         }
-        error = current.deleted ? OK : sound_rows_history(&w->rows, &current, &row);
+        if (!salvage_tail_has(w->tail, current.key)) {
+            error = sound_rows_value(&w->rows, &current, w->range->goes_back ? w->s->cut : REVISION_MAX, &row);
+        }
         w->rows.skipped = w->rows.skipped || error == ERR_NOT_FOUND;
         if (error != OK && error != ERR_NOT_FOUND) {
             return error;
         }
-        if (error == OK && !current.deleted) {
-            const struct key_value pair = {.key = row.key,
-                                           .value = row.value,
-                                           .create_revision = row.create_revision,
-                                           .mod_revision = change_revision(row.change),
-                                           .version = row.version,
-                                           .lease = row.lease};
-            result_add(part, &pair, false);
-            w->s->key_count++;
+        if (error == OK && row.change != 0) {
+            add_value(w, &row, part);
             note_gap(w, row.key);
         }
     }
     return OK;
 }
 
+/* Likewise for the keys that it has changed. */
+static enum err read_tail_part(struct walk *w, struct result *part, bool *done)
+{
+    for (; w->tail_at < w->tail->row_count && part->bytes < PART_BYTES; w->tail_at++) {
+        const struct kv_history *row = &w->tail->rows[w->tail_at];
+        if (view_compare(bytes_view(&w->range->from), row->key) <= 0 &&
+            key_is_before_end(row->key, bytes_view(&w->range->to))) {
+            add_value(w, row, part);
+        }
+    }
+    *done = w->tail_at == w->tail->row_count;
+    return OK;
+}
+
+static enum err copy_parts(struct walk *w, enum err (*read_part)(struct walk *, struct result *, bool *),
+                           struct kv_merged *copy)
+{
+    enum err error = OK;
+    for (bool done = false; error == OK && !done;) {
+        struct result *part = result_create();
+        part->revision = w->s->revision;
+        part->partial = true;
+        error = read_part(w, part, &done);
+        if (error == OK) {
+            error = kv_merged_fill(copy, part);
+        }
+        result_free(&part);
+    }
+    return error;
+}
+
 static enum err copy_range(struct salvage *s, const struct salvage_range *range, struct kv_merged *copy,
                            struct problem *problem)
 {
-    struct walk w = {.s = s, .range = range};
+    struct table *table = table_of(s->tables, range->group);
+    ASSERT(table != NULL);
+    struct walk w = {.s = s, .range = range, .tail = &table->tail};
+    salvage_tail_select(&table->tail, range->goes_back ? s->cut : REVISION_MAX);
     enum err error = sound_rows_open(&w.rows, s->data_dir, range->group, range->generation, problem);
     note_gap(&w, bytes_view(&range->from));
     if (error == OK) {
         error = sound_rows_seek(&w.rows, TABLE_CURRENT, bytes_view(&range->from));
     }
-    for (bool done = false; error == OK && !done;) {
-        struct result *part = result_create();
-        part->revision = s->revision;
-        part->partial = true;
-        error = read_part(&w, part, &done);
-        if (error == OK) {
-            error = kv_merged_fill(copy, part);
-        }
-        result_free(&part);
+    if (error == OK) {
+        error = copy_parts(&w, read_table_part, copy);
+    }
+    if (error == OK) {
+        error = copy_parts(&w, read_tail_part, copy);
     }
     if (error != OK) {
         problem_set(problem, "the keys of %s/group-%" PRIu32 " cannot be copied: %s", s->data_dir, range->group,
@@ -344,6 +531,57 @@ static enum err read_system(struct sound_rows *rows, const struct kv_state *stat
     return error == ERR_NOT_FOUND ? OK : error;
 }
 
+/* Adds what the tail of group 0 has changed beside keys. The later row of a batch counts. */
+static void add_tail(const struct kv_batch *tail, struct kv_batch *batch, struct kv_meta *meta)
+{
+    struct kv_batch_cursor at;
+    struct kv_lease lease;
+    struct view name, value;
+    bool is_gone = false;
+    for (kv_batch_lease_start(tail, &at); kv_batch_lease_next(&at, &lease, &is_gone);) {
+        kv_batch_add_lease(batch, &lease, is_gone);
+    }
+    for (kv_batch_system_start(tail, &at); kv_batch_system_next(&at, &name, &value, &is_gone);) {
+        kv_batch_add_system(batch, name, value, is_gone);
+    }
+    if (tail->members != NULL) {
+        meta->configuration = *tail->members;
+    }
+    meta->applied_index = tail->applied_index;
+    meta->applied_term = tail->applied_term;
+    meta->cluster_time_us = tail->cluster_time_us;
+}
+
+/*
+ * Group 0 may lack the end of a lease that this data group has finished. The backup then leaves the lease out, so that
+ * its keys in the other groups expire after the restore.
+ */
+static enum err repeat_lease_ends(const struct salvage *s, const struct table *t, struct kv_batch *batch,
+                                  struct problem *problem)
+{
+    const int64_t known = s->tables->items[0].range.revision;
+    struct sound_rows rows;
+    if (t->tail.lease_revision <= known) {
+        return OK;
+    }
+    if (t->tail.batch != NULL) {
+        struct kv_batch_cursor at;
+        struct kv_lease lease;
+        bool has_ended = false;
+        for (kv_batch_lease_start(t->tail.batch, &at); kv_batch_lease_next(&at, &lease, &has_ended);) {
+            if (has_ended) {
+                kv_batch_add_lease(batch, &lease, true);
+            }
+        }
+    }
+    enum err error = sound_rows_open(&rows, s->data_dir, t->range.group, t->range.generation, problem);
+    if (error == OK) {
+        sound_rows_ended_leases(&rows, known, batch);
+    }
+    sound_rows_close(&rows);
+    return error;
+}
+
 /*
  * Writes the members, leases and system rows of group 0 into a new table with the generation KV_GENERATION_EMPTY. The
  * backup starts as a copy of that table, so it contains no page of a damaged file.
@@ -370,6 +608,15 @@ static enum err make_base(struct salvage *s, struct kv_frozen *frozen, struct pr
     }
     s->lacks_leases = rows.skipped || (state.has_checksums && batch->lease_count != state.lease_count);
     error = read_system(&rows, &state, batch, &whole);
+    if (error != OK) {
+        goto out;
+    }
+    if (s->tables->items[0].tail.batch != NULL) {
+        add_tail(s->tables->items[0].tail.batch, batch, &meta);
+    }
+    for (size_t i = 1; error == OK && i < s->tables->count; i++) {
+        error = repeat_lease_ends(s, &s->tables->items[i], batch, problem);
+    }
     if (error != OK) {
         goto out;
     }

@@ -133,10 +133,47 @@ enum err sound_rows_next(struct sound_rows *r)
     return error;
 }
 
-enum err sound_rows_history(struct sound_rows *r, const struct kv_current *of, struct kv_history *out)
+static enum err find_row(struct sound_rows *r, struct view key, uint64_t change, struct kv_history *out)
 {
     kv_cursor_end(&r->history);
-    enum err error = kv_cursor_find(&r->history, (union kv_cell){of->change});
+    enum err error = kv_cursor_find(&r->history, (union kv_cell){change});
     *out = kv_cursor_history(&r->history);
-    return error == ERR_CORRUPT || (error == OK && !view_equal(out->key, of->key)) ? ERR_NOT_FOUND : error;
+    bool is_wrong = error == OK && (!view_equal(out->key, key) || out->previous_change >= change);
+    return error == ERR_CORRUPT || is_wrong ? ERR_NOT_FOUND : error;
+}
+
+/* A deletion follows a value, and version 1 follows none. So the walk needs no row that compaction has removed. */
+enum err sound_rows_value(struct sound_rows *r, const struct kv_current *of, int64_t revision, struct kv_history *out)
+{
+    uint64_t change = of->change;
+    bool is_value = !of->deleted;
+    while (change_revision(change) > revision) {
+        enum err error = find_row(r, of->key, change, out);
+        if (error != OK) {
+            return error;
+        }
+        change = out->previous_change;
+        is_value = out->deleted || out->version > 1;
+    }
+    *out = (struct kv_history){0};
+    return is_value ? find_row(r, of->key, change, out) : OK;
+}
+
+/* At the revision in a row ended/ (src/kv/group/group_lease.h), each change deletes a key of a lease that ends. */
+#define ENDED_LEASES                                                                               \
+    "SELECT DISTINCT p.lease FROM (SELECT DISTINCT CAST(value AS INTEGER) AS revision FROM system" \
+    " WHERE CAST(name AS TEXT) GLOB '" KV_ENDED_ROW_PREFIX "*') e"                                 \
+    " CROSS JOIN history h ON h.change >= e.revision << 20 AND h.change < (e.revision + 1) << 20"  \
+    " CROSS JOIN history p ON p.change = h.previous_change WHERE e.revision > ?1 AND p.lease <> 0"
+
+void sound_rows_ended_leases(struct sound_rows *r, int64_t after, struct kv_batch *batch)
+{
+    sqlite3_stmt *s = NULL;
+    if (sqlite3_prepare_v2(r->db.handle, ENDED_LEASES, -1, &s, NULL) == SQLITE_OK) {
+        db_bind_i64(s, 1, after);
+        while (sqlite3_step(s) == SQLITE_ROW) {
+            kv_batch_add_lease(batch, &(struct kv_lease){.id = sqlite3_column_int64(s, 0)}, true);
+        }
+    }
+    (void)sqlite3_finalize(s);
 }

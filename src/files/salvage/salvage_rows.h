@@ -26,7 +26,12 @@ MUST_USE enum err sound_rows_seek(struct sound_rows *r, enum kv_table table, str
 /* Puts the next sound row into r->cursor. ERR_NOT_FOUND at the end, ERR_IO. A damaged page ends a walk over the
  * leases. */
 MUST_USE enum err sound_rows_next(struct sound_rows *r);
-/* ERR_NOT_FOUND: the row is damaged or missing. ERR_IO. */
-MUST_USE enum err sound_rows_history(struct sound_rows *r, const struct kv_current *of, struct kv_history *out);
+/* Finds the key's value as of a revision that is not compacted; out->change is 0 if it had none. ERR_NOT_FOUND: a row
+ * is damaged or missing. ERR_IO. */
+MUST_USE enum err sound_rows_value(struct sound_rows *r, const struct kv_current *of, int64_t revision,
+                                   struct kv_history *out);
+/* Adds to the batch, as ended, the leases whose keys this group has deleted after the revision. It may miss some,
+ * because leases share the rows that record their end, and because it stops at corruption. */
+void sound_rows_ended_leases(struct sound_rows *r, int64_t after, struct kv_batch *batch);
 
 #endif
