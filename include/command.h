@@ -273,6 +273,7 @@ struct result {
         int64_t count;           /* range: keys in the range; delete: keys deleted */
         int64_t own_revision;    /* QUERY_REVISION: of the group's last change; `revision` may be a later watermark */
         uint64_t digest;         /* QUERY_BACKUP_STATE */
+        uint64_t down_group;     /* ERR_PARTITION_DOWN from the multi actor: the group that is unavailable */
         uint64_t newest_receipt; /* steps of a transfer: the number of the group's newest receipt; 0: it has none */
     };
     bool more;    /* of a range. A part of a txn over several groups: its responses were dropped */

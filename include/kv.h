@@ -274,6 +274,8 @@ void kv_batch_add_partition(struct kv_batch *b, const struct partition *p);
 /* The number of the PREPARE that holds this group (two_phase.h); 0: the group is free. A prepared group refuses writes
  * with ERR_PREPARED. A read at a greater revision waits, because the commit may get that revision or an earlier one. */
 int64_t kv_prepared(const struct kv *kv);
+/* Whether the commit for which the group is prepared may change a key that the range or transaction reads. */
+bool kv_prepared_affects(const struct kv *kv, const struct query *query);
 /* An unfinished two-phase commit: the one that has prepared this group, or else the oldest one that this group has
  * decided. */
 struct kv_commit {

@@ -170,6 +170,13 @@ const char *partition_bound_text(struct view bound, char *out);
  * PARTITION_RANGE_TEXT_MAX bytes; returns out. */
 const char *partition_range_text(struct view from, struct view to, char *out);
 
+/* Parts of the texts about outages. holdfastctl looks for them, also in the texts of other versions. */
+#define OUTAGE_IS_LOST         "has lost its quorum for good"
+#define OUTAGE_CLUSTER_IS_LOST "the cluster " OUTAGE_IS_LOST
+#define OUTAGE_AWAITS_BACKUP   "waits to be loaded from a backup"
+#define OUTAGE_IN_RECOVERY     "a recovery is in progress"
+#define OUTAGE_RECOVER_STEPS   "run 'holdfastctl recover --plan', then 'holdfastctl recover --force'"
+
 #define PARTITION_OUTAGE_TEXT_MAX  384
 #define PARTITION_OUTAGES_TEXT_MAX 1984 /* several of them */
 

@@ -109,6 +109,20 @@ struct outage {
     /* The group without a leader. If it is another one, this group is prepared and waits for that decider
      * (two_phase.h). */
     uint32_t cause;
+    /* What outages_judge has found out about the group `cause`. */
+    uint64_t missing; /* a bit for each voter that can be started, by its place among the members of the cluster */
+    bool is_lost;     /* too few of its voters still have their data for a quorum, so only a recovery helps */
+    bool is_doubtful; /* it may have a leader that only this node does not hear */
+    uint8_t unused[6];
+};
+_Static_assert(MEMBERS_MAX <= 64 && sizeof(struct outage) == 24, "a bit for each member, and no padding");
+
+/* How a node sees a member of the cluster. */
+enum presence {
+    PRESENCE_HEARD,
+    PRESENCE_HEARD_BY_OTHERS,
+    PRESENCE_MISSING,
+    PRESENCE_REPLACED, /* a node with its name and another ID is connected, so its data is gone */
 };
 
 /* Unused items are zero, so that memcmp compares two lists. */
@@ -119,6 +133,11 @@ struct outages {
 
 /* NULL: the group is not in the list. */
 const struct outage *outages_find(const struct outages *outages, uint32_t group);
+/* Sets the verdicts of each outage from the last known voters. `presence` has an item for each cluster member. */
+void outages_judge(struct outages *outages, const struct group_report *reports, size_t count,
+                   const struct configuration *cluster, const enum presence *presence);
+/* Marks the group's outage as lost, and adds it if it is missing. */
+void outages_set_lost(struct outages *outages, uint32_t group);
 /* Adds the groups in which a node is connected to no majority of the voters. `connected` says for each member of the
  * cluster, in their order, whether the node is connected to it. */
 void outages_add_unreached(struct outages *outages, const struct group_report *reports, size_t count,

@@ -96,7 +96,12 @@ struct query {
         bool names_groups;     /* lease ttl: after the lease, the answer lists the groups that may have keys of it */
         bool ignores_prepared; /* revision: do not wait for a two-phase commit; the answer is then no watermark */
     };
-    bool want_keys; /* lease ttl */
+    union {
+        bool want_keys; /* lease ttl */
+        /* range, txn: do not wait for a two-phase commit. The read is refused with ERR_PARTITION_DOWN if that commit
+         * may change its keys. Holdfast 0.5 ignores it. */
+        bool avoids_prepared;
+    };
     union {
         int64_t lease;
         int64_t at_ms;         /* times; 0: none */
@@ -128,6 +133,17 @@ struct query {
 struct query *query_create(const struct query *from);
 /* Whether the range leaves out pairs by their revisions. */
 bool query_has_filter(const struct query *q);
+
+static inline bool query_reads_keys(const struct query *q)
+{
+    return q->kind == QUERY_RANGE || q->kind == QUERY_TXN;
+}
+
+/* Whether the query does not wait while its group is prepared for a two-phase commit. */
+static inline bool query_passes_prepared(const struct query *q)
+{
+    return query_reads_keys(q) ? q->avoids_prepared : q->kind == QUERY_REVISION && q->ignores_prepared;
+}
 
 /* Whether the query needs the leader's present stamp, and no revision (node/consensus/raft_renewals.h). */
 static inline bool query_needs_stamp(const struct query *q)

@@ -109,6 +109,52 @@ const struct outage *outages_find(const struct outages *outages, uint32_t group)
     return NULL;
 }
 
+/* Adds the verdicts on the voters with the flag `set`. While the voters change, both sets need a majority. */
+static void judge_voters(struct outage *outage, const struct group_report *report, unsigned set,
+                         const struct configuration *cluster, const enum presence *presence)
+{
+    struct margin left = {0}, running = {0};
+    bool has_voters = false, has_unheard = false;
+    for (size_t i = 0; i < report->count; i++) {
+        int at = configuration_find(cluster, report->ids[i]);
+        enum presence seen = at >= 0 ? presence[at] : PRESENCE_REPLACED;
+        if ((report->flags[i] & set) == 0) {
+            continue;
+        }
+        has_voters = true;
+        has_unheard = has_unheard || seen == PRESENCE_HEARD_BY_OTHERS;
+        margin_add_voter(&left, seen != PRESENCE_REPLACED);
+        margin_add_voter(&running, seen == PRESENCE_HEARD || seen == PRESENCE_HEARD_BY_OTHERS);
+        if (at >= 0 && seen == PRESENCE_MISSING) {
+            outage->missing |= UINT64_C(1) << at;
+        }
+    }
+    outage->is_lost = outage->is_lost || (has_voters && !margin_has_majority(left));
+    outage->is_doubtful = outage->is_doubtful || (has_unheard && margin_has_majority(running));
+}
+
+void outages_judge(struct outages *outages, const struct group_report *reports, size_t count,
+                   const struct configuration *cluster, const enum presence *presence)
+{
+    for (struct outage *outage = outages->items; outage < outages->items + outages->count; outage++) {
+        *outage = (struct outage){.group = outage->group, .cause = outage->cause};
+        for (const struct group_report *r = reports; r < reports + count; r++) {
+            if (r->group == outage->cause) {
+                judge_voters(outage, r, REPLICA_VOTES, cluster, presence);
+                judge_voters(outage, r, REPLICA_VOTED, cluster, presence);
+            }
+        }
+    }
+}
+
+void outages_set_lost(struct outages *outages, uint32_t group)
+{
+    const struct outage *known = outages_find(outages, group);
+    size_t at = known != NULL ? (size_t)(known - outages->items) : outages->count++;
+    ASSERT(at < ARRAY_COUNT(outages->items));
+    outages->items[at] = (struct outage){.group = group, .cause = group, .is_lost = true};
+}
+
 static bool is_reached(const struct group_report *report, const struct configuration *cluster, const bool *connected)
 {
     struct margin reached = {0};

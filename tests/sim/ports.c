@@ -99,6 +99,7 @@ static void answer_finish(struct client_actor *a, struct client_call *call)
 static enum err error_of(struct rpc_error error)
 {
     enum err found = strcmp(error.text, rpc_error_busy.text) == 0 ? ERR_OVERLOAD : ERR_INVALID;
+    found = rpc_error_is_partition_down(error.text) ? ERR_PARTITION_DOWN : found;
     for (int code = ERR_COUNT - 1; code > OK; code--) {
         found = strcmp(rpc_error_of((enum err)code).text, error.text) == 0 ? (enum err)code : found;
     }

@@ -248,7 +248,13 @@ static void lose_a_group_in_a_merge(struct cluster *c, bool cancels)
     partition_map_free(&map);
     stage_pass(c, 6000);
     int64_t revision = c->whole->floor;
-    whole_ask(c, 0, &(struct whole_op){.kind = WHOLE_COMPACT, .named = revision});
+    if (cancels) { /* a client's compaction is rejected while group 2 has keys */
+        const struct group_links *running = &c->machines[stage_leader_of(c, 3)].running;
+        propose_as_leader(running->items[group_links_find(running, 3)].raft, 3,
+                          &(struct command){.op = COMMAND_COMPACT, .revision = revision});
+    } else {
+        whole_ask(c, 0, &(struct whole_op){.kind = WHOLE_COMPACT, .named = revision});
+    }
     stage_wait(c, group_3_is_compacted, (size_t)revision, WAIT_MS, "the healthy group of a merge compacts again");
     stage_start(c, LAST, 1);
     stage_wait(c, stage_is_in_phase, TRANSFER_NONE, WAIT_MS, "the merge is over");

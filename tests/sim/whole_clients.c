@@ -449,7 +449,7 @@ static bool insists(struct whole_slot *slot, const struct whole_op *op)
 static bool sends_again(struct whole_slot *slot, const struct whole_op *op)
 {
     bool not_done = op->error == PORT_SEND_AGAIN || op->error == ERR_NO_LEADER || op->error == ERR_NOT_LEADER ||
-                    op->error == ERR_LEADER_CHANGED || op->error == ERR_OVERLOAD;
+                    op->error == ERR_LEADER_CHANGED || op->error == ERR_OVERLOAD || op->error == ERR_PARTITION_DOWN;
     slot->sends_again =
         slot->cluster->whole->like_grpc && is_write(op->kind) && not_done && slot->repeats++ < REPEATS_MAX;
     return slot->sends_again;

@@ -6,6 +6,7 @@
 #include "damage.h"
 #include "feature.h"
 #include "margin.h"
+#include "partition.h"
 
 #include <string.h>
 
@@ -356,6 +357,44 @@ static void check_rivals(struct doctor *d)
     }
 }
 
+static void report_no_leader(struct doctor *d)
+{
+    if (strstr(d->cluster->outage, OUTAGE_CLUSTER_IS_LOST) != NULL) {
+        doctor_report(d, "no_leader", CRITICAL, NULL, "Run " RECOVER_COMMANDS,
+                      "The cluster " OUTAGE_IS_LOST ", because too many voters have lost their data.");
+    } else {
+        doctor_report(d, "no_leader", CRITICAL, NULL, NO_LEADER_ADVICE,
+                      "The members that responded have no leader, so they cannot accept writes.%s",
+                      missing_members(d).text);
+    }
+}
+
+/* The list of outages begins with the worst one. */
+static void report_outage(struct doctor *d)
+{
+    const char *outage = d->cluster->outage, *more = strstr(outage, "; partition ");
+    const char *command = strstr(outage, ": " OUTAGE_RECOVER_STEPS);
+    const char *advice = "Restore quorum by starting a majority of each partition's voters. "
+                         "`holdfastctl partition list` shows them. If they are lost, run " RECOVER_COMMANDS;
+    if (strstr(outage, OUTAGE_IN_RECOVERY) == outage) {
+        advice = "Wait for the recovery. If its command was interrupted, run " RECOVER_COMMANDS;
+        more = more != NULL ? strstr(more + 1, "; partition ") : NULL;
+    } else if (command != NULL) {
+        advice = "Too many of its voters have lost their data. Run " RECOVER_COMMANDS;
+    } else if (strstr(outage, " has no leader") == NULL && strstr(outage, OUTAGE_AWAITS_BACKUP) != NULL) {
+        advice = "Wait for the restore. If its command was interrupted, run it again.";
+    }
+    const char *end = more != NULL ? more : outage + strlen(outage);
+    end = command != NULL && command < end ? command : end;
+    doctor_report(d, "partition_down", CRITICAL, NULL, advice, "Some keys cannot be written: %.*s.%s%s%s",
+                  (int)(end - outage), outage, more != NULL ? " More partitions are down." : "",
+                  missing_members(d).text,
+                  d->cluster->backup != NULL && d->cluster->backup->report != NULL
+                      ? " Nothing is being backed up, not even the healthy partitions, because the archive needs all "
+                        "changes in revision order."
+                      : "");
+}
+
 void doctor_check_cluster(struct doctor *d)
 {
     check_rivals(d);
@@ -366,19 +405,11 @@ void doctor_check_cluster(struct doctor *d)
     check_upgrade(d);
     check_maintenance(d);
     if (d->cluster->leader_id == 0) {
-        doctor_report(d, "no_leader", CRITICAL, NULL, NO_LEADER_ADVICE,
-                      "The members that responded have no leader, so they cannot accept writes.%s",
-                      missing_members(d).text);
+        report_no_leader(d);
         return;
     }
     if (d->cluster->outage[0] != '\0') {
-        const char *outage = d->cluster->outage, *more = strstr(outage, "; partition ");
-        doctor_report(d, "partition_down", CRITICAL, NULL,
-                      "Restore quorum by starting a majority of each partition's voters. `holdfastctl partition "
-                      "list` shows them.",
-                      "Some keys cannot be written: %.*s.%s%s",
-                      (int)(more != NULL ? (size_t)(more - outage) : strlen(outage)), outage,
-                      more != NULL ? " More partitions are down." : "", missing_members(d).text);
+        report_outage(d);
     }
     check_catch_ups(d, true);
     check_catch_ups(d, false);

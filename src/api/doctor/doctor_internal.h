@@ -23,9 +23,11 @@
 #define SECOND_CLUSTER_ADVICE                                                                                      \
     "Decide which cluster's data to keep. Stop the nodes of the other one, move their data directories aside and " \
     "start them, so that they join."
+#define RECOVER_COMMANDS \
+    "`holdfastctl recover --plan`, then `holdfastctl recover --force`, against the running members."
 #define NO_LEADER_ADVICE                                                                                        \
     "Restore quorum: start a majority of the voters and check connectivity between them. If they are running, " \
-    "check their logs."
+    "check their logs. If their data is lost, run " RECOVER_COMMANDS
 
 struct doctor_member {
     const char *name;

@@ -44,6 +44,12 @@ bool rpc_error_names_leader(struct rpc_error error)
     return error.text == far_behind;
 }
 
+bool rpc_error_is_partition_down(const char *text)
+{
+    size_t size = strlen(text), end_size = strlen(RPC_NOT_EXECUTED);
+    return size >= end_size && strcmp(text + size - end_size, RPC_NOT_EXECUTED) == 0;
+}
+
 /* Whether a request changes nothing that a retry could repeat, and any node gives the same response. */
 static bool any_node_serves(enum method_kind method)
 {
@@ -105,8 +111,7 @@ struct rpc_error rpc_error_of(enum err error)
     case ERR_TOO_FAR_BEHIND: /* etcd has no such answer; the code makes clients try another node */
         return (struct rpc_error){CODE_UNAVAILABLE, far_behind};
     case ERR_PARTITION_DOWN:
-        return (struct rpc_error){CODE_UNAVAILABLE,
-                                  "holdfast: the partition is unavailable; the request was not executed"};
+        return (struct rpc_error){CODE_UNAVAILABLE, "holdfast: a partition is unavailable" RPC_NOT_EXECUTED};
     case ERR_NOT_REPLICATED:
         return (struct rpc_error){CODE_UNAVAILABLE,
                                   "holdfast: the restored data is not replicated yet, so the write was not executed; "

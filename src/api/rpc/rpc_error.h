@@ -31,6 +31,11 @@ struct rpc_error rpc_error_for_method(const struct method *method, struct rpc_er
 bool rpc_error_names_leader(struct rpc_error error);
 #define RPC_LEADER_FIELD "holdfast-leader"
 
+/* The text of ERR_PARTITION_DOWN varies, because it names the partition. It always ends like this. */
+#define RPC_NOT_EXECUTED   "; the request was not executed and is safe to retry"
+#define RPC_ERROR_TEXT_MAX 256
+bool rpc_error_is_partition_down(const char *text);
+
 /* The client's own deadline has passed. */
 extern const struct rpc_error rpc_error_deadline;
 /* The request is not valid protobuf. */

@@ -18,7 +18,7 @@ struct partition_facts {
     bool transferring;
     bool from_hidden, to_hidden; /* the caller may not read the bound, so the answer omits it */
     char progress[PARTITION_PROBLEM_MAX];
-    char outage[PARTITION_NAME_MAX + 32];
+    char outage[PARTITION_OUTAGE_TEXT_MAX];
     /* The following fields are 0 if this node reaches no replica of the group. */
     uint64_t leader_id;
     char leader[MEMBER_NAME_MAX + 1];

@@ -186,7 +186,7 @@ static bool certainly_not_done(const struct cli_answer *answer)
             return true;
         }
     }
-    return strcmp(answer->message, rpc_error_busy.text) == 0;
+    return strcmp(answer->message, rpc_error_busy.text) == 0 || rpc_error_is_partition_down(answer->message);
 }
 
 /* Statuses that a gRPC library or a proxy may also return for an interrupted call, so the call may have had an effect.
@@ -256,7 +256,8 @@ static enum cli_exit report_refusal(struct cli_session *session, struct cli_poli
     }
     (void)cli_refused(endpoint, answer->status, answer->message);
     if (answer->status == GRPC_UNAVAILABLE) {
-        fprintf(stderr, "  check the cluster with: holdfastctl status\n");
+        fprintf(stderr, "  check the cluster with: holdfastctl %s\n",
+                rpc_error_is_partition_down(answer->message) ? "doctor" : "status");
     }
     return CLI_FAILED;
 }

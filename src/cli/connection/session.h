@@ -32,7 +32,8 @@ enum cli_repeat {
     REPEAT_IF_UNAVAILABLE,
     /*
      * Only if the call certainly had no effect: there was no connection, or the server said "no leader", "leader
-     * changed" or "too many requests". If it may have had an effect, the result is CLI_UNKNOWN.
+     * changed" or "too many requests", or that a partition is unavailable. If it may have had an effect, the
+     * result is CLI_UNKNOWN.
      */
     REPEAT_IF_NOT_DONE,
 };

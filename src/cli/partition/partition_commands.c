@@ -75,15 +75,20 @@ static void print_list(const Holdfast__V1__GetPartitionsResponse *response)
         table_cell(&t, "%" PRIu64, p->writes_per_second);
     }
     table_print(&t, stdout);
+    bool can_start = false;
     for (size_t i = 0; i < response->n_partitions; i++) {
         const Holdfast__V1__Partition *p = response->partitions[i];
         const char *name = p->name[0] != '\0' ? p->name : "the only group";
         if (p->outage[0] != '\0') {
             printf("%s: %s\n", name, p->outage);
+            can_start = can_start || strstr(p->outage, ": start ") != NULL;
         }
         if (p->progress[0] != '\0' && (p->outage[0] == '\0' || p->transferring)) {
             printf("%s: %s\n", name, p->progress);
         }
+    }
+    if (can_start) {
+        printf("if those members are lost, " OUTAGE_RECOVER_STEPS "\n");
     }
     if (response->version == 0) {
         printf("the cluster is not partitioned: one group serves all keys\n");

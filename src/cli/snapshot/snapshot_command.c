@@ -17,6 +17,7 @@
 #include "cli/connection/failure.h"
 #include "cli/connection/loop.h"
 
+#include "api/rpc/rpc_error.h"
 #include "base/sha256.h"
 #include "cli/connection/message.h"
 #include "cli/output/listing.h"
@@ -126,7 +127,7 @@ static void on_done(void *context, const struct grpc_answer *answer)
 {
     struct save *save = context;
     save->call = NULL;
-    if (answer->transport || answer->status == GRPC_UNAVAILABLE) {
+    if (answer->transport || (answer->status == GRPC_UNAVAILABLE && !rpc_error_is_partition_down(answer->message))) {
         cli_loop_break(&save->loop, answer->transport ? "the stream broke off" : answer->message);
         return;
     }

@@ -381,6 +381,45 @@ int64_t kv_prepared(const struct kv *kv)
     return (int64_t)two_phase_prepared(kv->two_phase);
 }
 
+static bool begins_before_end(const struct key_range *a, const struct key_range *b)
+{
+    return b->single ? view_compare(a->start, b->start) <= 0 : b->unbounded || view_compare(a->start, b->end) < 0;
+}
+
+/* Whether an operation of the transaction `context`, in any branch, changes one of these keys. */
+static bool changes_keys(void *context, struct view key, struct view range_end)
+{
+    const struct txn_body *body = context;
+    const struct key_range read = key_range_of(key, range_end);
+    size_t compares = 0;
+    size_t ops = 0;
+    txn_body_totals(body, &compares, &ops);
+    for (const struct txn_op *op = body->success; op < body->success + ops; op++) {
+        const struct key_range written = key_range_of(op->key, op->range_end);
+        bool writes = op->kind != TXN_RANGE && op->kind != TXN_TXN && op->key.size > 0;
+        if (writes && begins_before_end(&read, &written) && begins_before_end(&written, &read)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool kv_prepared_affects(const struct kv *kv, const struct query *query)
+{
+    struct txn_body *here = NULL;
+    struct txn_body *read = NULL;
+    ASSERT(query_reads_keys(query));
+    if (part_decode(kv, &two_phase_prepare_of(kv->two_phase)->part, &here) != OK || here == NULL) {
+        return true; /* it ends leases, which may have any key */
+    }
+    bool affects = query->kind == QUERY_RANGE
+                       ? changes_keys(here, query->key, query->range_end)
+                       : txn_body_decode(query->body, &read) == OK && txn_body_any_keys(read, changes_keys, here);
+    mem_free(read);
+    mem_free(here);
+    return affects;
+}
+
 bool kv_unfinished_commit(const struct kv *kv, struct kv_commit *out)
 {
     const struct two_phase *c = kv->two_phase;

@@ -258,12 +258,20 @@ static void read_begin(struct apply_reads *r, struct kv *kv, struct read_request
 
 /* A read at a revision also waits while this group is prepared, if the two-phase commit may get that revision or an
  * earlier one. */
-static bool must_wait(const struct apply_reads *r, const struct kv *kv, const struct read_request *request)
+static bool is_undecided(const struct kv *kv, const struct read_request *request)
 {
     int64_t taken = kv_prepared(kv);
-    bool undecided = taken != 0 && request->query != NULL && request->query->at_revision > taken;
-    undecided = undecided && !(request->query->kind == QUERY_REVISION && request->query->ignores_prepared);
-    return r->held || request->read_index > kv_applied_index(kv) || undecided;
+    return taken != 0 && request->query != NULL && request->query->at_revision > taken;
+}
+
+static bool lacks_index(const struct apply_reads *r, const struct kv *kv, const struct read_request *request)
+{
+    return r->held || request->read_index > kv_applied_index(kv);
+}
+
+static bool must_wait(const struct apply_reads *r, const struct kv *kv, const struct read_request *request)
+{
+    return lacks_index(r, kv, request) || (is_undecided(kv, request) && !query_passes_prepared(request->query));
 }
 
 /* The query TRANSFER_READ_SCANNED asks whether a scan of the table finds damage. This begins the scan, and returns
@@ -300,7 +308,7 @@ static void take_now(struct apply_reads *r, struct kv *kv, struct read_request *
         MSG_FREE(request); /* the client has timed out */
         return;
     }
-    if (r->ended || r->waiting.count + r->active.count + r->cold.count >= APPLY_READS_QUEUED_MAX) {
+    if (r->ended || r->waiting.count + r->undecided.count + r->active.count + r->cold.count >= APPLY_READS_QUEUED_MAX) {
         refuse_read(r, request, r->ended ? ERR_LEADER_CHANGED : ERR_OVERLOAD);
         return;
     }
@@ -310,7 +318,13 @@ static void take_now(struct apply_reads *r, struct kv *kv, struct read_request *
         return;
     }
     if (must_wait(r, kv, request)) {
-        reads_push(&r->waiting, (struct pending_read){.request = request});
+        reads_push(lacks_index(r, kv, request) ? &r->waiting : &r->undecided,
+                   (struct pending_read){.request = request});
+        return;
+    }
+    /* Other keys are the same at the read's revision, whatever the decision is. */
+    if (is_undecided(kv, request) && query_reads_keys(request->query) && kv_prepared_affects(kv, request->query)) {
+        refuse_read(r, request, ERR_PARTITION_DOWN);
         return;
     }
     if (request->read_index != 0 && request->query->at_revision == 0 && r->links->groups != NULL &&
@@ -475,22 +489,28 @@ static uint64_t hold_deadline_us(const struct apply_reads *r)
 
 /* Also drops reads whose clients have timed out. The reads are in the order in which they came. That is the order of
  * their read indexes too, because a later leader's commit index is not below an earlier one's. */
-void reads_wake(struct apply_reads *r, struct kv *kv, uint64_t now_us)
+static void wake(struct apply_reads *r, struct kv *kv, struct pending_reads *queue, uint64_t now_us)
 {
-    struct pending_reads *queue = &r->waiting;
     while (queue->count > 0) {
         struct read_request *request = queue->items[queue->first].request;
-        if (!r->ended && request->deadline_us >= now_us && must_wait(r, kv, request)) {
+        bool waits = queue == &r->waiting ? lacks_index(r, kv, request) : must_wait(r, kv, request);
+        if (!r->ended && request->deadline_us >= now_us && waits) {
             break;
         }
         queue->first++;
         queue->count--;
         reads_take(r, kv, request, now_us);
     }
-    take_gathered(r, kv, now_us);
     if (queue->count == 0) {
         queue->first = 0;
     }
+}
+
+void reads_wake(struct apply_reads *r, struct kv *kv, uint64_t now_us)
+{
+    wake(r, kv, &r->undecided, now_us);
+    wake(r, kv, &r->waiting, now_us);
+    take_gathered(r, kv, now_us);
 }
 
 static void read_drop(struct apply_reads *r, struct pending_read *pending)
@@ -586,6 +606,14 @@ void reads_work(struct apply_reads *r, struct kv *kv, uint64_t now_us)
     bound_hold(r, kv, now_us);
 }
 
+/* A read is dropped when its client times out. Otherwise it would stay while no entry is applied, with all reads after
+ * it. */
+static uint64_t first_timeout_us(const struct pending_reads *queue)
+{
+    uint64_t timeout_us = queue->count > 0 ? queue->items[queue->first].request->deadline_us : UINT64_MAX;
+    return timeout_us < UINT64_MAX ? timeout_us + 1 : UINT64_MAX;
+}
+
 uint64_t reads_deadline_us(const struct apply_reads *r, uint64_t now_us)
 {
     uint64_t at_us = UINT64_MAX;
@@ -596,15 +624,7 @@ uint64_t reads_deadline_us(const struct apply_reads *r, uint64_t now_us)
         }
     }
     at_us = MIN(hold_deadline_us(r), at_us);
-    /* Drop a read when its client times out. Otherwise it would stay while no entry is applied, with all reads after
-     * it. */
-    if (r->waiting.count > 0) {
-        uint64_t timeout_us = r->waiting.items[r->waiting.first].request->deadline_us;
-        if (timeout_us < UINT64_MAX) {
-            at_us = MIN(timeout_us + 1, at_us);
-        }
-    }
-    return at_us;
+    return MIN(at_us, MIN(first_timeout_us(&r->waiting), first_timeout_us(&r->undecided)));
 }
 
 static void refuse_all(struct apply_reads *r, struct pending_reads *queue, enum err error)
@@ -653,6 +673,7 @@ void reads_free(struct apply_reads *r)
         MSG_FREE(r->gathered[i]);
     }
     drop_reads(r, &r->waiting);
+    drop_reads(r, &r->undecided);
     drop_reads(r, &r->active);
     drop_reads(r, &r->cold);
     for (size_t i = 0; i < r->parked_count; i++) {

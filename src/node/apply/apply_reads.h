@@ -62,6 +62,7 @@ struct pending_reads {
 struct apply_reads {
     const struct node_actors *links; /* borrowed: the clients, and their credit */
     struct pending_reads waiting;    /* reads whose index is not applied yet, in the order of their indexes */
+    struct pending_reads undecided;  /* reads that have their index, and wait for a two-phase commit */
     struct pending_reads active;
     struct pending_reads cold; /* in the order of their job numbers */
     uint64_t job_count;

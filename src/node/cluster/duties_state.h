@@ -48,6 +48,7 @@
 
 /* duty_majority.c */
 struct duty_majority {
+    bool is_lost;                   /* too many voters run without their data for a quorum, so only a recovery helps */
     uint64_t since_us;              /* since when no leader is known; 0: there is one */
     uint64_t stuck_since_us;        /* since when none is known although a majority is connected; 0: not so */
     bool lost_logged, stuck_logged; /* the missing majority, or the missing leader, has been logged */
@@ -168,7 +169,7 @@ struct cluster_duties {
     unsigned announced_feature_level; /* the level in force, as the peer actors last heard */
     struct group_links groups;        /* of this node */
     struct group_reports *reports;    /* the reports of all groups; NULL: none yet */
-    struct outages blocked;           /* as in struct client_state */
+    struct outages outages, blocked;  /* as in struct client_state */
     struct rooms rooms;               /* how much each node can still write to its disk (placement.h) */
     struct alarms alarms;
 
@@ -256,6 +257,8 @@ void duty_map_take(struct cluster_duties *d, struct partition_map *map);
 
 /* Call it after the core's FLUSH. */
 void duty_majority_flush(struct cluster_duties *d, const struct raft_status *status, uint64_t now_us);
+/* Whether the member is connected. It compares names, because a node that lost its files has another id. */
+bool duty_majority_hears_name(const struct cluster_duties *d, const struct member *m);
 
 /* ---- duty_rights.c ------------------------------------------------------------------------------------- */
 
@@ -382,7 +385,7 @@ void duty_reports_take(struct cluster_duties *d, struct group_reports *reports);
 struct groups_view duty_reports_view(const struct cluster_duties *d);
 /* Whether each data group has reported a leader, or is known to lack one. */
 bool duty_reports_are_complete(const struct cluster_duties *d);
-/* Updates duties->blocked. Call it when a peer has connected or disconnected, or the members have changed. */
+/* Updates duties->outages and ->blocked. Call it when the connected peers or the members have changed. */
 void duty_reports_find_blocked(struct cluster_duties *d);
 void duty_reports_outlook(const struct cluster_duties *d, struct outlook *out);
 /* Call it when duties->space has a new measurement of this node's disk. */

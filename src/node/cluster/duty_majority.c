@@ -17,8 +17,7 @@
 #define STUCK_ELECTION_TIMEOUTS 20
 #define MISSING_TEXT_MAX        (MEMBERS_MAX * (MEMBER_NAME_MAX + 2) + 1)
 
-/* Whether the member is connected. It compares names, because a node that lost its files has another id. */
-static bool is_there(const struct cluster_duties *d, const struct member *m)
+bool duty_majority_hears_name(const struct cluster_duties *d, const struct member *m)
 {
     size_t at = peer_slots_find(&d->peers.slots, m->name);
     return strcmp(m->name, d->replica.own->name) == 0 ||
@@ -30,7 +29,7 @@ static bool is_there_by_id(void *context, uint64_t id)
     const struct cluster_duties *d = context;
     const struct configuration *c = raft_configuration(d->replica.core);
     int at = configuration_find(c, id);
-    return at >= 0 && is_there(d, &c->members[at]);
+    return at >= 0 && duty_majority_hears_name(d, &c->members[at]);
 }
 
 /* Whether the member is connected under the id that the cluster knows, so that it still has its files. */
@@ -38,6 +37,12 @@ static bool is_itself(void *context, uint64_t id)
 {
     const struct cluster_duties *d = context;
     return raft_actor_hello(d->replica.actor, id) != NULL;
+}
+
+/* Whether the member is connected as itself, or may still return with its files. */
+static bool may_have_files(void *context, uint64_t id)
+{
+    return is_itself(context, id) || !is_there_by_id(context, id);
 }
 
 /* Whether the vitals of the members show another reason why this node has no leader: it is cut off from one that others
@@ -71,7 +76,7 @@ static void list_missing(const struct cluster_duties *d, const struct configurat
     out[0] = '\0';
     for (size_t i = 0; i < c->count; i++) {
         const struct member *m = &c->members[i];
-        if ((m->voter_incoming || m->voter_outgoing) && !is_there(d, m)) {
+        if ((m->voter_incoming || m->voter_outgoing) && !duty_majority_hears_name(d, m)) {
             int written = snprintf(out + used, MISSING_TEXT_MAX - used, "%s%s", used > 0 ? ", " : "", m->name);
             used += written > 0 ? (size_t)written : 0;
         }
@@ -84,7 +89,8 @@ static void log_lost(struct cluster_duties *d, const struct configuration *c)
     list_missing(d, c, missing);
     d->majority.lost_logged = true;
     log_event(LOG_WARNING, "majority lost",
-              "missing=\"%s\" voters=%zu consequence=\"no writes and no linearizable reads until there is a leader\"",
+              "missing=\"%s\" voters=%zu consequence=\"no writes and no linearizable reads until there is a leader\" "
+              "next=\"start the missing voters; if they are lost, " OUTAGE_RECOVER_STEPS "\"",
               missing, configuration_voter_count(c));
 }
 
@@ -94,8 +100,7 @@ static void log_stuck(struct cluster_duties *d)
     log_event(
         LOG_ERROR, "no leader can be elected",
         "reason=\"a majority is connected, but too many voters lost files and may not vote\" next=\"start the nodes "
-        "whose files are intact; if they do not form a quorum, stop all nodes and run 'holdfastctl recover --plan -f "
-        "CONFIG' on each, then 'holdfastctl recover --force -f CONFIG' on the one with the most recent log\"");
+        "whose files are intact; if they do not form a quorum, " OUTAGE_RECOVER_STEPS "\"");
 }
 
 void duty_majority_flush(struct cluster_duties *d, const struct raft_status *status, uint64_t now_us)
@@ -108,6 +113,9 @@ void duty_majority_flush(struct cluster_duties *d, const struct raft_status *sta
         if ((m->lost_logged || m->stuck_logged) && status->leader != 0) {
             log_event(LOG_NOTICE, "majority is back", "after_ms=%" PRIu64, (now_us - m->since_us) / 1000);
         }
+        if (m->is_lost) {
+            raft_status_touch(d->replica.actor);
+        }
         *m = (struct duty_majority){.look_at_us = UINT64_MAX};
         return;
     }
@@ -115,6 +123,11 @@ void duty_majority_flush(struct cluster_duties *d, const struct raft_status *sta
         m->since_us = now_us;
     }
     uint64_t lost_at_us = m->since_us + LOST_ELECTION_TIMEOUTS * timeout_us;
+    bool is_lost = now_us >= lost_at_us && !configuration_has_quorum(c, may_have_files, d) && !has_other_reason(d, c);
+    if (is_lost != m->is_lost) {
+        m->is_lost = is_lost;
+        raft_status_touch(d->replica.actor);
+    }
     bool stuck = is_stuck(d, c);
     if (!stuck) { /* This is also the case if the others close each connection because they refuse this node. */
         m->stuck_since_us = 0;

@@ -24,10 +24,6 @@ bool duty_reports_are_complete(const struct cluster_duties *d)
 
 void duty_reports_take(struct cluster_duties *d, struct group_reports *reports)
 {
-    if (d->reports != NULL ? memcmp(&d->reports->outages, &reports->outages, sizeof(reports->outages)) != 0
-                           : reports->outages.count > 0) {
-        raft_status_touch(d->replica.actor);
-    }
     for (size_t i = 0; i < reports->rooms.count; i++) {
         if (rooms_note(&d->rooms, reports->rooms.items[i].id, reports->rooms.items[i].bytes)) {
             raft_status_touch(d->replica.actor);
@@ -65,6 +61,70 @@ static void find_connected(const struct cluster_duties *d, const struct configur
     }
 }
 
+static bool is_heard(const struct cluster_duties *d, uint64_t id)
+{
+    return raft_actor_hello(d->replica.actor, id) != NULL && !duty_sickness_is_silent(d, id);
+}
+
+static bool is_heard_by_others(const struct cluster_duties *d, const struct configuration *c, uint64_t id)
+{
+    for (const struct member *m = c->members; m < c->members + c->count; m++) {
+        bool is_witness = m->id != d->replica.own->member_id && is_heard(d, m->id);
+        const struct vitals *v = is_witness ? duty_sickness_vitals(d, m->id) : NULL;
+        for (size_t i = 0; v != NULL && i < v->link_count; i++) {
+            if (v->links[i].id == id && !v->links[i].silent) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static enum presence presence_of(const struct cluster_duties *d, const struct configuration *c, const struct member *m)
+{
+    if (is_heard(d, m->id)) {
+        return PRESENCE_HEARD;
+    }
+    if (raft_actor_hello(d->replica.actor, m->id) == NULL && duty_majority_hears_name(d, m)) {
+        return PRESENCE_REPLACED;
+    }
+    return is_heard_by_others(d, c, m->id) ? PRESENCE_HEARD_BY_OTHERS : PRESENCE_MISSING;
+}
+
+/* duty_majority.c logs the same for group 0. */
+static void log_lost(const struct cluster_duties *d, const struct outages *next)
+{
+    for (const struct outage *is = next->items; is < next->items + next->count; is++) {
+        const struct outage *was = outages_find(&d->outages, is->group);
+        const struct partition *p = partition_map_of_group(&d->map, is->group);
+        if (is->is_lost && is->cause == is->group && is->group != GROUP_DEFAULT && p != NULL &&
+            (was == NULL || !was->is_lost)) {
+            log_event(LOG_ERROR, "partition has lost its quorum for good",
+                      "partition=%s reason=\"too many of its voters have lost their data\" next=\"" OUTAGE_RECOVER_STEPS
+                      "\"",
+                      p->name);
+        }
+    }
+}
+
+static void judge_outages(struct cluster_duties *d, const struct configuration *c)
+{
+    enum presence presence[MEMBERS_MAX];
+    struct outages next = d->reports->outages;
+    /* A node that is still joining does not know all members, and would take their data for lost. */
+    if (next.count > 0 && configuration_find(c, d->replica.own->member_id) >= 0) {
+        for (size_t i = 0; i < c->count; i++) {
+            presence[i] = presence_of(d, c, &c->members[i]);
+        }
+        outages_judge(&next, d->reports->reports, d->reports->count, c, presence);
+    }
+    if (memcmp(&next, &d->outages, sizeof(next)) != 0) {
+        log_lost(d, &next);
+        d->outages = next;
+        raft_status_touch(d->replica.actor);
+    }
+}
+
 void duty_reports_find_blocked(struct cluster_duties *d)
 {
     const struct configuration *c = raft_configuration(d->replica.core);
@@ -74,6 +134,7 @@ void duty_reports_find_blocked(struct cluster_duties *d)
     }
     bool connected[MEMBERS_MAX];
     find_connected(d, c, connected);
+    judge_outages(d, c);
     struct outages next = reports->outages;
     outages_add_unreached(&next, reports->reports, reports->count, c, connected);
     if (memcmp(&next, &d->blocked, sizeof(next)) != 0) {

@@ -371,6 +371,9 @@ void duty_sickness_flush(struct cluster_duties *d, uint64_t now_us)
     const struct configuration *c = raft_configuration(d->replica.core);
     recent_peak_add(&s->late_us, tick_overdue_us(d), now_us);
     follow_members(d, c);
+    if (d->outages.count > 0) { /* their verdicts depend on the vitals */
+        duty_reports_find_blocked(d);
+    }
     if (now_us - s->judged_us >= JUDGE_EVERY_US) {
         struct raft_status status;
         raft_status(d->replica.core, &status);

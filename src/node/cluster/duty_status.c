@@ -35,8 +35,9 @@ static void tell_state_to(const struct cluster_duties *d, struct actor *to, uint
     state->rooms = d->rooms;
     state->groups_known = kind == SUPERVISOR_STATE && duty_reports_are_complete(d);
     state->alarms = d->alarms;
-    if (d->reports != NULL) {
-        state->outages = d->reports->outages;
+    state->outages = d->outages;
+    if (d->majority.is_lost) {
+        outages_set_lost(&state->outages, GROUP_DEFAULT);
     }
     ACTOR_SEND(to, state);
 }

@@ -78,6 +78,25 @@ void raft_placement_report(const struct raft_actor *a)
     ACTOR_SEND(a->to.batcher, m);
 }
 
+/* A voter without a leader reports its configuration instead, with term 0. From that, all nodes can tell whether the
+ * group can still regain its quorum. */
+static void report_leaderless(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+{
+    const struct configuration *c = raft_configuration(a->core);
+    if (now_us < a->placement.leaderless_at_us || a->to.batcher == NULL || !configuration_is_voter(c, status->id)) {
+        return;
+    }
+    a->placement.leaderless_at_us = now_us + raft_members_look_us(a);
+    struct group_reported *m = MSG_NEW(struct group_reported, BATCHER_REPORT, NULL);
+    m->settled_index = status->configuration_index;
+    m->report = (struct group_report){.group = a->to.group, .count = (uint32_t)c->count, .leader = status->id};
+    for (size_t i = 0; i < c->count; i++) {
+        m->report.ids[i] = c->members[i].id;
+        m->report.flags[i] = (uint8_t)group_report_vote_flags(&c->members[i], c);
+    }
+    ACTOR_SEND(a->to.batcher, m);
+}
+
 /* A leader reports that its group goes on without this node. The report and this node's map may both be old. So the
  * replica stays if its log may have newer members than the report, because the group may count on it again. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m)
@@ -135,6 +154,9 @@ static void change(struct raft_actor *a, const struct pilot_view *view, const st
 void raft_placement_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     const struct configuration *cluster = &a->peers.configuration;
+    if (status->leader == 0) {
+        report_leaderless(a, status, now_us);
+    }
     if (status->role != RAFT_LEADER || now_us < a->members.look_at_us) {
         return;
     }

@@ -118,10 +118,11 @@ struct raft_actor {
     struct {
         struct partition partition; /* its first and last keys are left out */
         bool known;
-        bool left;           /* the group goes on without this replica */
-        bool prepared;       /* the group is prepared for a two-phase commit */
-        uint32_t decider;    /* the group that decides that commit */
-        uint64_t size_bytes; /* used in kv.db */
+        bool left;                 /* the group goes on without this replica */
+        uint64_t leaderless_at_us; /* the next report without a leader is due */
+        bool prepared;             /* the group is prepared for a two-phase commit */
+        uint32_t decider;          /* the group that decides that commit */
+        uint64_t size_bytes;       /* used in kv.db */
         /* Until then a report goes with each heartbeat, because a node that has just connected needs one to relay
          * calls. */
         uint64_t eager_until_us;

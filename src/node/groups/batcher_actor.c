@@ -30,7 +30,7 @@
  * sequencer may ignore a leader, or the disk may hang. */
 #define TURN_PACES 4
 
-enum item_kind { ITEM_MESSAGE = 1, ITEM_REPORT = 2, ITEM_ROOM = 3 };
+enum item_kind { ITEM_MESSAGE = 1, ITEM_REPORT = 2, ITEM_ROOM = 3, ITEM_LEADERLESS = 4 };
 
 struct destination {
     uint64_t member_id; /* 0: not connected */
@@ -42,7 +42,8 @@ struct pulse {
     uint32_t silent_ticks; /* since the group's last report */
     uint32_t decider;      /* this and the next two values are from that report */
     uint64_t size_bytes, writes_per_second;
-    uint32_t load_ticks; /* how many ticks the average covers */
+    uint64_t voters_index; /* of the configuration that the report has from a leaderless voter */
+    uint32_t load_ticks;   /* how many ticks the average covers */
     double average_writes;
 };
 
@@ -164,6 +165,25 @@ static void reports_note(struct batcher *a, const struct group_report *report, u
     }
 }
 
+/* A voter without a leader has told its configuration. That stands in for the report, with term 0, on a node that has
+ * started during the outage. If the voter was the leader, it has already missed its quorum for an election timeout. */
+static void note_leaderless(struct batcher *a, const struct group_report *voters, uint64_t configuration_index)
+{
+    struct group_report *known = reports_find(a, voters->group);
+    if (known == NULL) {
+        return;
+    }
+    struct pulse *pulse = &a->pulses[known - a->reports];
+    if (known->term != 0 && known->leader == voters->leader) {
+        pulse->silent_ticks = MAX(pulse->silent_ticks, 1U);
+    } else if (known->term == 0 && (known->count == 0 || configuration_index > pulse->voters_index)) {
+        *known = *voters;
+        known->leader = 0;
+        pulse->voters_index = configuration_index;
+        a->reports_changed = true;
+    }
+}
+
 static void load_tell(struct batcher *a, uint64_t *told, uint64_t value)
 {
     if (MAX(*told, value) - MIN(*told, value) > *told / LOAD_CHANGE_PART) {
@@ -204,13 +224,15 @@ static void log_outages(const struct batcher *a, const struct outages *next)
         if (is != NULL && is->cause == p->group) {
             log_event(LOG_WARNING, "partition has no leader",
                       "partition=%s group=%" PRIu32 " consequence=\"its keys cannot be read or written\" "
-                      "next=\"start a majority of its voters\"",
+                      "next=\"start a majority of its voters; if they are lost, " OUTAGE_RECOVER_STEPS "\"",
                       p->name, p->group);
         } else if (is != NULL) {
-            log_event(LOG_WARNING, "partition is held",
-                      "partition=%s waits_for=%s reason=\"a transaction over both is not decided\" "
-                      "next=\"start a majority of the voters of the other partition\"",
-                      p->name, partition_map_running(map, is->cause)->name);
+            log_event(
+                LOG_WARNING, "partition is held",
+                "partition=%s waits_for=%s reason=\"a transaction over both is not decided\" "
+                "next=\"start a majority of the voters of the other partition; if they are lost, " OUTAGE_RECOVER_STEPS
+                "\"",
+                p->name, partition_map_running(map, is->cause)->name);
         } else if (was != NULL) {
             log_event(LOG_NOTICE, "partition serves again", "partition=%s", p->name);
         }
@@ -273,7 +295,11 @@ static void tell_reports(const struct batcher *a, struct actor *to)
 static void take_own_report(struct batcher *a, const struct group_reported *m)
 {
     const struct group_report *r = &m->report;
-    reports_note(a, r, m->decider);
+    if (r->term == 0) {
+        note_leaderless(a, r, m->settled_index);
+    } else {
+        reports_note(a, r, m->decider);
+    }
     a->body.size = 0;
     buffer_u64(&a->body, r->term);
     buffer_u64(&a->body, m->settled_index);
@@ -285,7 +311,7 @@ static void take_own_report(struct batcher *a, const struct group_reported *m)
     buffer_u32(&a->body, m->decider);
     buffer_u64(&a->body, r->size_bytes);
     buffer_u64(&a->body, r->writes_per_second);
-    add_item_for_all(a, ITEM_REPORT, r->group);
+    add_item_for_all(a, r->term == 0 ? ITEM_LEADERLESS : ITEM_REPORT, r->group);
 }
 
 static void take_own_room(struct batcher *a, const struct raft_space *m)
@@ -327,6 +353,10 @@ static void read_report(struct batcher *a, uint64_t from, uint32_t group, struct
     r.size_bytes = reader_u64(&in);
     r.writes_per_second = reader_u64(&in);
     if (in.failed || r.count > MEMBERS_MAX) {
+        return;
+    }
+    if (r.term == 0) {
+        note_leaderless(a, &r, settled_index);
         return;
     }
     reports_note(a, &r, decider);
@@ -372,7 +402,7 @@ static void take_batch(struct batcher *a, const struct raft_message *m)
         struct view body = reader_view(&in);
         if (!in.failed && kind == ITEM_MESSAGE) {
             read_message(a, m->from, group, body);
-        } else if (!in.failed && kind == ITEM_REPORT) {
+        } else if (!in.failed && (kind == ITEM_REPORT || kind == ITEM_LEADERLESS)) {
             read_report(a, m->from, group, body);
         } else if (!in.failed && kind == ITEM_ROOM) {
             read_room(a, m->from, body);

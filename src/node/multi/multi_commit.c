@@ -40,6 +40,8 @@ struct multi_commit {
     size_t probes;                            /* how many of the steps are probes */
     uint64_t probed_us;                       /* when the decider has answered its last probe */
     struct deadline probe_until;              /* when the probe before DECIDE times out */
+    bool meets_outage;                        /* `down_group` has answered with ERR_PARTITION_DOWN */
+    uint32_t down_group;
 
     /* The transaction. A range delete becomes a transaction with one operation. If the commit ends leases, `body` is
      * NULL and `encoded` holds its DECIDE. */
@@ -170,6 +172,8 @@ static void answer(struct multi_actor *a, struct multi_commit *c)
     if (error == ERR_LEASE_UNKNOWN_HERE && REQUEST_CLIENT_OF(c->request->request_id) != a->requester.index) {
         multi_write_take(a, c->request);
         c->request = NULL;
+    } else if (error == ERR_PARTITION_DOWN) {
+        answer_down(a->links, c->request->request_id, c->down_group);
     } else if (error == ERR_TIMEOUT || error == ERR_MOVED || error == ERR_NOT_AGREED) {
         answer_error(a->links, c->request->request_id, error);
     } else if (error != OK) {
@@ -221,11 +225,18 @@ static void take_reply(void *self, struct request *request, struct client_reply 
     struct multi_commit *c = step->commit;
     enum verdict verdict = request_verdict(request, reply);
     enum err error = verdict == VERDICT_REPLICA_LEFT ? ERR_NO_LEADER : request_error(reply);
+    if (error == ERR_PARTITION_DOWN) {
+        c->meets_outage = true;
+        c->down_group = request->group;
+    }
     if (step->place != PLACE_PROBE) {
         if (error != OK) {
             result_free(&reply->result);
         }
         coordinator_answer(c->coordinator, step->place, error, &reply->result);
+    } else if (error == ERR_PARTITION_DOWN) {
+        commit_stop(a, c);
+        return;
     } else if (reply->error != OK && verdict != VERDICT_GROUP_ENDED) {
         step_send(a, step, KEPT_REQUEST_PAUSE_US);
         return;
@@ -398,6 +409,11 @@ static bool coordinate_leases(struct multi_commit *c, const struct partition_map
 /* Begin, or begin again after an abort. */
 static void commit_begin(struct multi_actor *a, struct multi_commit *c)
 {
+    if (c->meets_outage) {
+        answer_down(a->links, c->request->request_id, c->down_group);
+        commit_free(a, c);
+        return;
+    }
     if (c->body == NULL ? coordinate_leases(c, a->routes.map) : coordinate(c, a->routes.map)) {
         deadlines_clear(&a->deadlines, &c->probe_until);
         for (size_t i = 0; i + 1 < coordinator_group_count(c->coordinator); i++) {

@@ -57,6 +57,7 @@ static void take_reply(void *self, struct request *request, struct client_reply 
         if (reply->result != NULL) {
             job->checked_index = 0;
         }
+        job->down_group = error == ERR_PARTITION_DOWN ? request_down_group(request, reply) : GROUP_DEFAULT;
         job->result = reply->result;
         reply->result = NULL;
         kept_request_clear(&job->kept);
@@ -176,7 +177,9 @@ void multi_job_end(struct multi_actor *a, struct multi_job *job)
 
 void multi_job_answer(struct multi_actor *a, struct multi_job *job, uint64_t request_id, enum err error)
 {
-    if (job->result != NULL) {
+    if (error == ERR_PARTITION_DOWN) {
+        answer_down(a->links, request_id, job->down_group);
+    } else if (job->result != NULL) {
         job->result->error = error;
         answer_result(a->links, request_id, &job->result, 0);
     } else {

@@ -16,6 +16,7 @@
 #include "multi_state.h"
 
 #include "node/request/kept_request.h"
+#include "node/request/unavailable.h"
 
 #define MULTI_JOBS_MAX 65536
 /* The wait before a job asks again after ERR_OVERLOAD, which says that the group is writing or scanning kv.db. */
@@ -37,6 +38,7 @@ struct multi_job {
     /* The rights with which the client's request was checked, as in struct query. It is 0 once a group has accepted a
      * command with them. */
     uint64_t checked_index;
+    uint32_t down_group; /* after ERR_PARTITION_DOWN: the group that is unavailable */
     struct msg *request; /* of its client; owned, may be NULL */
     /* The result of the last answer; NULL: it had none. To keep it, move it away and set this field to NULL. */
     struct result *result;

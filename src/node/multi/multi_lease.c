@@ -17,8 +17,9 @@
 #include <string.h>
 #include <stdlib.h>
 
-#define BATCH_LEASES_MAX 512
-#define BATCH_BYTES_MAX  16384
+#define BATCH_LEASES_MAX     512
+#define BATCH_BYTES_MAX      16384
+#define EXPIRY_DOWN_PAUSE_US UINT64_C(5000000) /* before an expiry retries an unavailable partition */
 
 struct lease_groups {
     size_t count;
@@ -58,6 +59,19 @@ static struct lease_groups groups_in(const struct result *result, size_t skipped
     return groups;
 }
 
+/* Whether one of the groups cannot meet the need. If so, it becomes job->down_group. */
+static bool meets_outage(const struct multi_actor *a, struct multi_job *job, const struct lease_groups *groups,
+                         enum group_need need)
+{
+    for (size_t i = 0; i < groups->count; i++) {
+        if (unavailable_for(&a->routes, a->state, groups->items[i], need)) {
+            job->down_group = groups->items[i];
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- one lease --------------------------------------------------------------------------------------- */
 
 static void batch_add(struct multi_actor *a, struct lease_end *e);
@@ -68,7 +82,7 @@ static void conclude(struct multi_actor *a, struct lease_end *e, enum err error)
 {
     bool expiry = e->request->request_id == 0;
     if (expiry ? (error != OK || e->due_again) && multi_leads(a) : error == ERR_MOVED) {
-        multi_job_wait(a, &e->job, MULTI_JOB_PAUSE_US, ask);
+        multi_job_wait(a, &e->job, error == ERR_PARTITION_DOWN ? EXPIRY_DOWN_PAUSE_US : MULTI_JOB_PAUSE_US, ask);
     } else if (expiry) {
         (void)id_map_take(&a->expiries, (uint64_t)e->lease.id);
         multi_job_end(a, &e->job);
@@ -143,6 +157,7 @@ static void batch_decided(struct multi_actor *a, void *job, enum err error)
         struct lease_end *e = b->first;
         b->first = e->next;
         if (error != OK) {
+            e->job.down_group = b->job.down_group;
             conclude(a, e, error);
         } else if (i < decision.path.size && decision.path.data[i] == 1) {
             e->job.result = result_create();
@@ -215,6 +230,11 @@ static void batch_add(struct multi_actor *a, struct lease_end *e)
     const struct lease_groups groups = groups_in(e->job.result, 0);
     struct lease_batch *b = a->lease_batches;
     result_free(&e->job.result);
+    /* An expiry waits in its batch instead, so that it proposes nothing during the outage. */
+    if (e->request->request_id != 0 && meets_outage(a, &e->job, &groups, GROUP_NEED_WRITES)) {
+        conclude(a, e, ERR_PARTITION_DOWN);
+        return;
+    }
     while (b != NULL && memcmp(b->groups.items, groups.items, sizeof(groups.items)) != 0) {
         b = b->next;
     }
@@ -274,7 +294,7 @@ static void keys_read(struct multi_actor *a, void *job, enum err error)
 {
     struct lease_keys *k = job;
     struct multi_job *j = &k->job;
-    if (error == ERR_TIMEOUT && k->request->query->serializable && j->held != NULL &&
+    if ((error == ERR_TIMEOUT || error == ERR_PARTITION_DOWN) && k->request->query->serializable && j->held != NULL &&
         partition_map_running(a->routes.map, j->kept.request.group) != NULL) {
         watermark_query(a, j->kept.request.group)->silent_until_us =
             a->now_us + a->config.raft.election_timeout_ms * UINT64_C(2000);
@@ -287,6 +307,10 @@ static void keys_read(struct multi_actor *a, void *job, enum err error)
         j->held = j->result;
         j->held->lease_count = 1;
         j->result = NULL;
+        if (!k->request->query->serializable && meets_outage(a, j, &k->groups, GROUP_NEED_WRITES)) {
+            multi_job_answer(a, j, k->request->request_id, ERR_PARTITION_DOWN);
+            return;
+        }
     }
     if (j->result != NULL && result_memory(j->held) + result_memory(j->result) > a->config.client_bytes_in_flight_max) {
         multi_job_answer(a, j, k->request->request_id, ERR_ANSWER_TOO_LARGE);

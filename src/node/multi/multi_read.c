@@ -2,6 +2,8 @@
 /* multi_read.c: see multi_read.h. */
 #include "multi_read.h"
 
+#include "node/request/unavailable.h"
+
 static void release(struct multi_actor *a, struct multi_read *r)
 {
     deadlines_clear(&a->deadlines, &r->deadline);
@@ -50,18 +52,30 @@ static void ask_watermarks(struct multi_read *r)
     gather_ask_watermarks(&r->gather, r->request->query->checked_index, r->request->deadline_us);
 }
 
+static void begin_reads(struct multi_actor *a, struct multi_read *r, bool has_watermarks)
+{
+    r->asks_watermarks = false;
+    r->unconfirmed = r->unconfirmed || !has_watermarks;
+    r->revision = has_watermarks ? gather_least_revision(&r->gather) : INT64_MAX;
+    gather_cancel(&r->gather);
+    r->ops->begin(a, r);
+}
+
 static void take_replies(void *self, struct gather *gather, const struct client_reply *failed)
 {
     struct multi_actor *a = self;
     struct multi_read *r = CONTAINER_OF(gather, struct multi_read, gather);
     if (r->asks_watermarks && (failed == NULL || r->request->query->serializable)) {
-        r->asks_watermarks = false;
-        r->unconfirmed = r->unconfirmed || failed != NULL;
-        r->revision = failed == NULL ? gather_least_revision(gather) : INT64_MAX;
-        gather_cancel(gather);
-        r->ops->begin(a, r);
+        begin_reads(a, r, failed == NULL);
     } else if (failed == NULL) {
         r->ops->replied(a, r);
+    } else if (request_error(failed) == ERR_PARTITION_DOWN) {
+        size_t at = 0;
+        while (&gather->parts[at].reply != failed) {
+            at++;
+        }
+        answer_down(a->links, r->request->request_id, gather->parts[at].group.group);
+        multi_read_end(a, r);
     } else if (failed->error == ERR_ANSWER_TOO_LARGE && !r->one_by_one) {
         r->one_by_one = true;
         gather_cancel(gather);
@@ -117,8 +131,18 @@ void multi_read_start(struct multi_actor *a, struct multi_read *r)
         fail(a, r, ERR_MOVED);
         return;
     }
+    bool lacks_watermark = false;
+    for (struct gather_part *part = r->gather.parts; part < r->gather.parts + r->gather.count; part++) {
+        part->is_held = unavailable_is_held(a->state, part->group.group);
+        lacks_watermark =
+            lacks_watermark || unavailable_for(&a->routes, a->state, part->group.group, GROUP_NEED_WRITES);
+    }
     multi_read_arm(a, r);
-    ask_watermarks(r);
+    if (lacks_watermark && r->request->query->serializable) {
+        begin_reads(a, r, false);
+    } else {
+        ask_watermarks(r);
+    }
 }
 
 void multi_reads_free(struct multi_actor *a)

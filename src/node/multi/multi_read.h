@@ -10,6 +10,7 @@
  *  3. If a compaction passes the revision meanwhile, the read begins again at step 1 (trap P37).
  *
  * If a group has no leader and the read is serializable, step 1 is left out, and each group answers from its own state.
+ * A group that is held by a dead decider ignores that commit in step 1, and refuses step 2 if it affects the keys.
  */
 #ifndef HOLDFAST_MULTI_READ_H
 #define HOLDFAST_MULTI_READ_H

@@ -4,7 +4,8 @@
  *
  *  1. Every node reads up to which revision group 0 is compacted. Now and then it notes the present revision, so that
  *     it knows the age of revisions when it becomes the leader.
- *  2. The leader of group 0 compacts what is old enough, and lets all groups follow group 0.
+ *  2. The leader of group 0 compacts what is old enough, and lets all groups follow group 0. This step pauses while a
+ *     partition is down (unavailable_pauses_compaction).
  *  3. It asks one group for its size, and splits the partition if it is above kv.split_bytes.
  */
 #include "key_sizes.h"
@@ -116,7 +117,7 @@ static void measure(struct multi_actor *a, struct upkeep *u)
     const struct partition_map *map = a->routes.map;
     u->measured = multi_group_after(a, u->measured);
     u->measured_us = a->now_us;
-    if (a->config.kv.split_bytes == 0 || map->transfer.phase != TRANSFER_NONE ||
+    if (a->config.kv.split_bytes == 0 || map->transfer.phase != TRANSFER_NONE || map->recovery_id != 0 ||
         partition_map_group_count(map) >= PARTITIONS_MAX || map->next_group >= GROUP_NUMBERS || a->state->low_space ||
         a->now_us < u->skip_until_us[u->measured % PARTITIONS_MAX] ||
         outages_find(&a->state->outages, u->measured) != NULL) {
@@ -157,9 +158,15 @@ static void take_revisions(struct multi_actor *a, void *job, enum err error)
     const struct command compact = {.op = COMMAND_COMPACT, .revision = MAX(old, u->compacted)};
     /* This value changes when a split is over. The compaction is then proposed again, and reaches the new group. */
     uint32_t groups = map->transfer.has_spare ? 0 : map->next_group;
+    uint32_t down_group = 0;
+    bool pauses = unavailable_pauses_compaction(&a->routes, a->state, &down_group);
+    if (pauses) { /* afterwards the backup service gets the whole AUTO_COMPACT_HOLD_US to catch up */
+        a->auto_compact.held.revision = 0;
+    }
     if (!multi_leads(a)) {
         rest(a, u, OK);
-    } else if (compact.revision == 0 || (u->followed && compact.revision == u->wanted && groups == u->wanted_groups)) {
+    } else if (pauses || compact.revision == 0 ||
+               (u->followed && compact.revision == u->wanted && groups == u->wanted_groups)) {
         measure(a, u);
     } else {
         u->wanted = compact.revision;

@@ -163,6 +163,18 @@ static void give_to_replica(const struct relay_actor *a, const struct relay_rout
     }
 }
 
+/* Whether the call is a serializable read of keys, and no replica is left to serve it. The client actor rejects all
+ * other requests for a group that is down. */
+static bool lacks_replica(const struct relay_actor *a, const struct relay_route *route, const struct relay_call *call)
+{
+    if (call->request->kind != APPLY_READ || a->reports == NULL || open_session(route) != NULL) {
+        return false;
+    }
+    const struct outage *outage = outages_find(&a->reports->outages, route->group);
+    return outage != NULL && outage->cause == route->group &&
+           query_reads_keys(((const struct read_request *)call->request)->query);
+}
+
 void relay_calls_resume(struct relay_actor *a, struct relay_route *route)
 {
     struct relay_session *session = open_session(route);
@@ -177,6 +189,8 @@ void relay_calls_resume(struct relay_actor *a, struct relay_route *route)
             refuse_without_group(a, call_take(a, call));
         } else if (route_is_local(a, route)) {
             give_to_replica(a, route, call_take(a, call));
+        } else if (lacks_replica(a, route, call)) {
+            retired_refuse(a->links, call_take(a, call), ERR_PARTITION_DOWN);
         } else if (session == NULL || a->now_us < route->drains_until_us) {
             route->waiting[left++] = call->id;
         } else if (relay_stream_backlog(&session->stream) > RELAY_BACKLOG_MAX) {

@@ -23,11 +23,12 @@ struct remote_request {
     struct request request;
     struct relay_client *client;
     uint64_t client_id, deadline_us;
-    uint32_t kind;       /* of the message that began it */
-    bool asks_watermark; /* the revision of the next reply is a watermark */
-    struct msg *held;    /* the message, until the replica has given a watermark */
-    uint64_t read_id;    /* APPLY_READ_ON: the remote request that it continues */
-    uint64_t owed;       /* WATCH_CREATE: the cost of responses that the relay client has not acknowledged */
+    uint32_t kind;        /* of the message that began it */
+    bool asks_watermark;  /* the revision of the next reply is a watermark */
+    bool passes_prepared; /* but it may lack a two-phase commit, so other requests cannot use it */
+    struct msg *held;     /* the message, until the replica has given a watermark */
+    uint64_t read_id;     /* APPLY_READ_ON: the remote request that it continues */
+    uint64_t owed;        /* WATCH_CREATE: the cost of responses that the relay client has not acknowledged */
 };
 
 static void take_reply(void *self, struct request *request, struct client_reply *reply);
@@ -124,8 +125,10 @@ static int64_t revision_needed(const struct msg *m)
 static void take_first(struct relay_actor *a, struct relay_client *client, struct msg *m)
 {
     struct remote_request *remote = remote_request_create(a, client, m);
+    remote->passes_prepared = (m->kind == RAFT_READ || m->kind == APPLY_READ) &&
+                              query_passes_prepared(((const struct read_request *)m)->query);
     if (revision_needed(m) > client->watermark) { /* invariant 2 */
-        relay_ask_revision(a, &remote->request, &client->replica, true, remote->deadline_us);
+        relay_ask_revision(a, &remote->request, &client->replica, !remote->passes_prepared, remote->deadline_us);
         remote->held = m;
         remote->asks_watermark = true;
         return;
@@ -259,7 +262,7 @@ static bool note_watermark(struct relay_actor *a, struct remote_request *remote,
 {
     enum err error = request_error(reply);
     struct msg *held = remote->held;
-    if (error == OK && reply->result->revision > remote->client->watermark) {
+    if (error == OK && !remote->passes_prepared && reply->result->revision > remote->client->watermark) {
         remote->client->watermark = reply->result->revision;
     }
     remote->asks_watermark = false;

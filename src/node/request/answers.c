@@ -38,6 +38,14 @@ void answer_error(const struct node_actors *links, uint64_t id, enum err error)
     answer_send(links, id, &m->base);
 }
 
+void answer_down(const struct node_actors *links, uint64_t id, uint32_t group)
+{
+    struct result *result = result_create();
+    result->error = ERR_PARTITION_DOWN;
+    result->down_group = group;
+    answer_result(links, id, &result, 0);
+}
+
 void answer_is_long(const struct node_actors *links, uint64_t id)
 {
     struct client_barrier *m = MSG_NEW(struct client_barrier, CLIENT_READ_IS_LONG, NULL);

@@ -17,6 +17,8 @@ void answer_result(const struct node_actors *links, uint64_t id, struct result *
 /* As answer_result, for a write. A large result is charged if there are credits, and sent in any case. */
 void answer_write(const struct node_actors *links, uint64_t id, struct result **result);
 void answer_error(const struct node_actors *links, uint64_t id, enum err error);
+/* The multi actor's form of ERR_PARTITION_DOWN, which names the group. */
+void answer_down(const struct node_actors *links, uint64_t id, uint32_t group);
 /* Sends CLIENT_READ_IS_LONG: the read takes long, and has no timeout any more. */
 void answer_is_long(const struct node_actors *links, uint64_t id);
 /* A CLIENT_SNAPSHOT, for answer_send. */

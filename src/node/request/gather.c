@@ -86,7 +86,9 @@ static struct request *part_open(struct gather *g, size_t part)
 
 void gather_read(struct gather *g, size_t part, const struct read_order *order)
 {
-    request_read(part_open(g, part), &g->parts[part].group, order);
+    struct read_order own = *order;
+    own.passes_prepared = g->parts[part].is_held;
+    request_read(part_open(g, part), &g->parts[part].group, &own);
 }
 
 void gather_read_on(struct gather *g, size_t part, uint64_t deadline_us)

@@ -29,6 +29,7 @@ struct gather_part {
     struct request request;
     struct gather *gather;
     struct group_actors group; /* as they were when the part was added */
+    bool is_held;              /* by a decider that is down, so reads must not wait for it. The owner sets it */
     struct client_reply reply; /* the last one, with its result and credits; no result: none is kept */
 };
 

@@ -51,6 +51,11 @@ void request_read(struct request *request, const struct group_actors *to, const 
     if (order->query != NULL) {
         m->query = query_create(order->query);
         m->query->checked_index = order->checked_index != 0 ? order->checked_index : m->query->checked_index;
+        if (order->passes_prepared && query_reads_keys(m->query)) {
+            m->query->avoids_prepared = true;
+        } else if (order->passes_prepared && m->query->kind == QUERY_REVISION) {
+            m->query->ignores_prepared = true;
+        }
     }
     if (order->parts != NULL) {
         m->parts = *order->parts;

@@ -7,6 +7,7 @@
  *   request.h       one proposal or read: its id, its reply, lost writes, and answers in parts
  *   kept_request.h  a request with a deadline, which keeps its content so that it can be sent again
  *   gather.h        one read for each of several groups, and a revision at which all of them can be read
+ *   unavailable.h   which requests fail at once, because a partition is down
  *   read_cursor.h   continues a range in parts after its keys have moved
  *
  * A struct request is part of its owner's struct, so sending it allocates only the message. The actor gives the
@@ -102,6 +103,7 @@ struct read_order {
     uint64_t max_staleness_us; /* 0: none */
     uint64_t checked_index;    /* not 0: replaces that of the query */
     bool counted;              /* in the metrics, as a client's read */
+    bool passes_prepared;      /* makes query_passes_prepared true, if the kind of query allows it */
 };
 
 /* Sends an open request: to the apply actor if the query is serializable, else to the raft actor. It ends an earlier
@@ -138,6 +140,13 @@ void request_fail(struct requester *requester, struct request *request, enum err
 static inline enum err request_error(const struct client_reply *reply)
 {
     return reply->error == OK && reply->result != NULL ? reply->result->error : reply->error;
+}
+
+/* The group that a reply with ERR_PARTITION_DOWN is about. */
+static inline uint32_t request_down_group(const struct request *request, const struct client_reply *reply)
+{
+    return request->group == ROUTE_MULTI && reply->result != NULL ? (uint32_t)reply->result->down_group
+                                                                  : request->group;
 }
 
 /* All but the first two mean that the request had no effect. */

@@ -146,6 +146,10 @@ bool routes_update(struct routes *r, struct client_groups *groups)
     MSG_FREE(r->groups);
     r->groups = groups;
     r->map = &groups->map;
+    r->awaits_backup = false;
+    for (size_t i = 0; i < r->map->count; i++) {
+        r->awaits_backup = r->awaits_backup || r->map->items[i].awaited_revision != 0;
+    }
     r->partitioned = r->partitioned || (routes_have_map(r) && r->multi.raft != NULL);
     return true;
 }

@@ -16,6 +16,7 @@
 
 struct routes {
     bool partitioned;                /* the cluster has a map of partitions; it may not have reached this actor yet */
+    bool awaits_backup;              /* a partition of the map has an awaited_revision */
     const struct partition_map *map; /* the newest one; version and count 0: none */
     struct client_groups *groups;    /* owned; it has `map`, and the actors of the groups that have not ended */
     struct group_actors first;       /* group 0 */

@@ -53,8 +53,9 @@ class Care(unittest.TestCase):
                 self.assertEqual(get(node, path)[0], 200, path)
         self.assertIn("lost: has no leader", self.command(two, "partition", "list", code=1))
         for words in (["status"], ["cluster", "status"], ["partition", "split", "m"], ["partition", "merge", "t", "lost"],
-                      ["partition", "move", "lost", "--to", "n1"], ["cluster", "replace", "n3"], ["snapshot", "save", "/dev/null"]):
+                      ["partition", "move", "lost", "--to", "n1"], ["cluster", "replace", "n3"]):
             self.assertIn('partition lost (the keys from "g" to "t") has no leader', self.command(two, *words, code=1))
+        self.assertIn("partition lost has no leader", self.command(two, "snapshot", "save", "/dev/null", code=1))
         self.command(one, "partition", "split", "b")
         three.start()
         cluster.wait_healthy()

@@ -516,7 +516,37 @@ static void a_restored_partition_waits_for_voters_in_its_group_and_in_group_0(vo
     CU_ASSERT_TRUE(restored_accepts_writes());
 }
 
-SUITE("balance", TEST(partitions_that_await_a_backup_go_where_they_will_fit),
+/* The outage of the report's group. `seen` has a letter for each member: heard, by others, missing or replaced. */
+static struct outage judged(const struct group_report *report, const char *seen)
+{
+    static const char letters[] = "homr";
+    enum presence presence[MEMBERS_MAX];
+    struct outages all = {.count = 1, .items = {{.group = report->group, .cause = report->group}}};
+    for (size_t i = 0; i < cluster.count; i++) {
+        presence[i] = (enum presence)(strchr(letters, seen[i]) - letters);
+    }
+    outages_judge(&all, report, 1, &cluster, presence);
+    return all.items[0];
+}
+
+static void an_outage_is_lost_or_doubtful_by_its_voters(void)
+{
+    members("----");
+    struct group_report *report = partition_on("abc");
+    CU_ASSERT_EQUAL(judged(report, "hmmm").missing, 6);
+    CU_ASSERT_FALSE(judged(report, "hmrr").is_lost);
+    CU_ASSERT_TRUE(judged(report, "hrrh").is_lost);
+    CU_ASSERT_TRUE(judged(report, "homh").is_doubtful);
+    CU_ASSERT_FALSE(judged(report, "ommh").is_doubtful);
+    CU_ASSERT_FALSE(judged(report, "hhho").is_doubtful);
+    report->ids[0] = 99; /* no longer a member */
+    CU_ASSERT_TRUE(judged(report, "hhrh").is_lost);
+    report->count = 0; /* no voter is known */
+    CU_ASSERT_FALSE(judged(report, "rrrr").is_lost);
+}
+
+SUITE("balance", TEST(an_outage_is_lost_or_doubtful_by_its_voters),
+      TEST(partitions_that_await_a_backup_go_where_they_will_fit),
       TEST(a_restored_partition_waits_for_voters_in_its_group_and_in_group_0),
       TEST(new_members_get_their_share_by_the_fewest_moves), TEST(large_and_busy_partitions_weigh_more),
       TEST(noise_moves_nothing), TEST(a_move_waits_for_the_one_before_but_not_for_ever),

@@ -28,6 +28,7 @@ static void helper_done(struct client_actor *a, struct client_call *helper, enum
 {
     struct client_call *call = helper->state;
     call->access->check.error = error;
+    call->down_group = helper->down_group;
     call_finish(a, helper);
     call->access->check.resume(a, call);
 }

@@ -9,6 +9,7 @@
 #include "auth/sessions.h"
 #include "auth/token.h"
 #include "config.h"
+#include "api/rpc/rpc_error.h"
 #include "node/message.h"
 #include "node/node_actors.h"
 
@@ -27,6 +28,7 @@ struct client_actor {
     struct actor *watch; /* of group 0, or the multi actor if the node has started with partitions */
     uint64_t request_timeout_us;
     size_t message_max;
+    char error_text[RPC_ERROR_TEXT_MAX]; /* of call_error */
 
     uint64_t started_us;
     uint64_t now_us;            /* the time of the current handler */

@@ -12,6 +12,7 @@
  *   call_leader.c     calls that require a leader
  *   call_step.c       reads and writes, and when they are sent again
  *   call_questions.c  questions to the node: status, metrics, members
+ *   call_outage.c     steps that need an unavailable partition
  *   call_turns.c      a read or write waits for its turn
  *   call_tally.c      counts the work of a call for its party
  *   slow_log.c        the log line of a slow call
@@ -92,9 +93,9 @@ enum step_kind {
  *               │                   └──▶ REFUSED ── the error comes as a reply ──────┼─────────────────────┘
  *               └──────────────────────── a reply says that it had no effect ────────┘
  *
- * A step is also REFUSED if the disk is full, or if its turn comes too late. If its keys have moved and no
- * newer map has come yet, it goes from SENT to WAITS_FOR_MAP. STEP_NEXT_PART and STEP_QUESTION are SENT at once.
- * STEP_NEW_MAP stays in WAITS_FOR_MAP until the next map comes. call_forget_step makes any step IDLE.
+ * A step is also REFUSED if its partition is down, the disk is full, or its turn comes too late. If its keys have
+ * moved and no newer map has come yet, it goes from SENT to WAITS_FOR_MAP. STEP_NEXT_PART and STEP_QUESTION are SENT at
+ * once. STEP_NEW_MAP stays in WAITS_FOR_MAP until the next map comes. call_forget_step makes any step IDLE.
  */
 enum step_state {
     STEP_IDLE,
@@ -173,6 +174,7 @@ struct client_call {
     /* The answer */
     bool may_have_effect;       /* a write or a change of members has left this actor */
     bool may_withhold;          /* it answers a read, so an error may replace it if there is no memory for it */
+    uint32_t down_group;        /* the group that the last ERR_PARTITION_DOWN was about */
     struct read_cursor *cursor; /* of an answer in parts; NULL: none */
     uint64_t events_unsent;     /* events of watches that were sent since the output queue was empty */
 

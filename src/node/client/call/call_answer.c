@@ -135,7 +135,7 @@ void call_fail(struct client_actor *a, struct client_call *call, struct rpc_erro
 
 void call_fail_with(struct client_actor *a, struct client_call *call, enum err error)
 {
-    call_fail(a, call, rpc_error_of(error));
+    call_fail(a, call, call_error(a, call, error));
 }
 
 bool call_leader_hint(const struct client_actor *a, struct rpc_error error, struct view *out)

@@ -126,6 +126,7 @@ void calls_take_state(struct client_actor *a, const struct client_state *state)
     bool disk_hung = a->state.disk_hangs;
     a->state = *state;
     a->state.base = base;
+    calls_fail_in_outage(a);
     calls_follow_outages(a);
     arm_stall_check(a);
     if (!did_without_leader && calls_do_without_leader(a)) {

@@ -108,6 +108,10 @@ void call_finish(struct client_actor *a, struct client_call *call);
 /* Answer with an error. error.text is borrowed for this function. */
 void call_fail(struct client_actor *a, struct client_call *call, struct rpc_error error);
 void call_fail_with(struct client_actor *a, struct client_call *call, enum err error);
+/* As rpc_error_of, but it names the partition of ERR_PARTITION_DOWN. The text is valid until the next call_error. */
+struct rpc_error call_error(struct client_actor *a, const struct client_call *call, enum err error);
+/* For a call that needs all partitions. True: one is unavailable, and the call has failed. */
+bool call_fail_if_any_down(struct client_actor *a, struct client_call *call);
 /* The leader's client address, if an answer with this error should name it. False: it should not, or the address is
  * unknown. */
 bool call_leader_hint(const struct client_actor *a, struct rpc_error error, struct view *out);

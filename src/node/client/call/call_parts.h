@@ -42,6 +42,11 @@ void call_release_share(struct client_actor *a, struct client_call *call);
 /* When calls that require a leader end, unless the node hears of one before. */
 uint64_t calls_leaderless_until_us(const struct client_actor *a, bool long_lived);
 
+/* ---- call_outage.c --------------------------------------------------------------------------- */
+
+/* Whether the call's read or write needs a partition that is unavailable. If so, it sets call->down_group. */
+bool call_meets_outage(const struct client_actor *a, struct client_call *call);
+
 /* ---- call_step.c ----------------------------------------------------------------------------- */
 
 extern const struct request_ops call_step_ops;
@@ -54,6 +59,8 @@ uint64_t call_step_until_us(const struct client_call *call);
 void call_step_refuse(const struct client_actor *a, struct client_call *call, enum err error);
 /* The step has its reply, so the ops may begin the next one. */
 void call_step_done(struct client_actor *a, struct client_call *call);
+/* a->state has changed. Fails the reads in flight, and the steps that wait for a turn, if their partition is down. */
+void calls_fail_in_outage(struct client_actor *a);
 /* The step got no reply in time. */
 void call_step_timed_out(struct client_actor *a, struct client_call *call);
 

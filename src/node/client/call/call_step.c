@@ -11,6 +11,7 @@
 
 #include "node/request/answers.h"
 #include "node/request/read_cursor.h"
+#include "node/request/unavailable.h"
 
 /* ---- states ---------------------------------------------------------------------------------- */
 
@@ -152,6 +153,10 @@ static void wait_for_newer_map(struct client_actor *a, struct client_call *call)
  * its turn. */
 static bool passes_group_and_turn(struct client_actor *a, struct client_call *call, const struct group_actors *to)
 {
+    if (call_meets_outage(a, call)) {
+        call_step_refuse(a, call, ERR_PARTITION_DOWN);
+        return false;
+    }
     if (to == NULL) {
         wait_for_newer_map(a, call);
         return false;
@@ -263,7 +268,8 @@ static void send_read(struct client_actor *a, struct client_call *call)
                                .parts = &call->step.parts,
                                .deadline_us = call_step_until_us(call),
                                .max_staleness_us = query->kind == QUERY_RANGE ? call->max_staleness_us : 0,
-                               .counted = !call->uncounted};
+                               .counted = !call->uncounted,
+                               .passes_prepared = query_reads_keys(query) && unavailable_is_held(&a->state, to->group)};
     if (!query->serializable && order.max_staleness_us == 0) {
         order.checked_index = access_checked_index(a, call);
     }
@@ -451,6 +457,27 @@ void call_step_timed_out(struct client_actor *a, struct client_call *call)
     tell_refusal(a, call, error);
 }
 
+static void fail_in_outage(struct requester *requester, struct request *request, const void *context)
+{
+    struct client_actor *a = requester->self;
+    struct client_call *call = call_of_request(request);
+    bool is_read_in_flight = call->step.kind == STEP_READ && call->step.state == STEP_SENT;
+    UNUSED(context);
+    if ((is_read_in_flight || call->step.state == STEP_WAITS_FOR_TURN) && call_meets_outage(a, call)) {
+        turn_end(&a->turns, call->party, &call->turn);
+        request_cancel(requester, request);
+        start(a, call);
+        call_step_refuse(a, call, ERR_PARTITION_DOWN);
+    }
+}
+
+void calls_fail_in_outage(struct client_actor *a)
+{
+    if (a->state.outages.count > 0) {
+        requester_each(&a->requester, fail_in_outage, NULL);
+    }
+}
+
 static bool keys_have_moved(const struct client_actor *a, const struct client_call *call, enum verdict verdict)
 {
     bool moved = verdict == VERDICT_KEYS_MOVED || verdict == VERDICT_REPLICA_LEFT;
@@ -524,6 +551,8 @@ static void take_reply(void *self, struct request *request, struct client_reply 
     enum err error = request_error(reply);
     if (error == ERR_RIGHTS_CHANGED) {
         call->step.rights_outdated = true;
+    } else if (error == ERR_PARTITION_DOWN && call->step.state == STEP_SENT) {
+        call->down_group = request_down_group(request, reply);
     }
     if (repeats(a, call, request_verdict(request, reply), error)) {
         return;

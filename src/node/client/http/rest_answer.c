@@ -44,7 +44,7 @@ void rest_fail(struct client_actor *a, struct client_call *call, struct rpc_erro
         web_break(a, call);
         return;
     }
-    char line[REST_PROBLEM_MAX + 8];
+    char line[RPC_ERROR_TEXT_MAX + 1];
     (void)snprintf(line, sizeof line, "%s\n", error.text);
     struct web_answer answer = web_text(web_status_of_error(error), line);
     struct view leader;
@@ -71,7 +71,7 @@ static int status_of(enum err error)
 
 void rest_refused(struct client_actor *a, struct client_call *call, enum err error)
 {
-    if (call->output != OUTPUT_NOTHING || rpc_error_names_leader(rpc_error_of(error))) {
+    if (call->output != OUTPUT_NOTHING || error == ERR_PARTITION_DOWN || rpc_error_names_leader(rpc_error_of(error))) {
         call_fail_with(a, call, error);
         return;
     }

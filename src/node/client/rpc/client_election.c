@@ -21,7 +21,7 @@
 
 static void election_refused(struct client_actor *a, struct client_call *call, enum err error)
 {
-    call_fail(a, call, rpc_lock_error(error));
+    call_fail(a, call, lock_call_error(a, call, error));
 }
 
 /* Check the request without the store. False: the call has failed. */

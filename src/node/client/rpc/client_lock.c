@@ -132,7 +132,12 @@ struct query lock_queue_last_below(const struct lock_queue *queue, int64_t max_c
 bool lock_error_may_pass(enum err error)
 {
     return error == ERR_TIMEOUT || error == ERR_NO_LEADER || error == ERR_NOT_LEADER || error == ERR_LEADER_CHANGED ||
-           error == ERR_OVERLOAD;
+           error == ERR_OVERLOAD || error == ERR_PARTITION_DOWN;
+}
+
+struct rpc_error lock_call_error(struct client_actor *a, const struct client_call *call, enum err error)
+{
+    return error == ERR_PARTITION_DOWN ? call_error(a, call, error) : rpc_lock_error(error);
 }
 
 static void propose_body(struct client_actor *a, struct client_call *call, const struct txn_body *body,
@@ -508,7 +513,7 @@ static void worker_refused(struct client_actor *a, struct client_call *worker, e
     case WAITER_GRANTING:
         /* after a timeout the lease may exist, and then it must be revoked */
         w->lease_is_ours = error == ERR_TIMEOUT;
-        give_up(a, w, rpc_lock_error(error));
+        give_up(a, w, lock_call_error(a, worker, error));
         return;
     case WAITER_ENTERING:
         if (error != ERR_TIMEOUT) {
@@ -517,7 +522,7 @@ static void worker_refused(struct client_actor *a, struct client_call *worker, e
         if (error == ERR_RECEIPTS_FULL && w->client != NULL) {
             put_key(a, w, false);
         } else {
-            give_up(a, w, rpc_lock_error(error));
+            give_up(a, w, lock_call_error(a, worker, error));
         }
         return;
     case WAITER_LOOKING:
@@ -526,7 +531,7 @@ static void worker_refused(struct client_actor *a, struct client_call *worker, e
         if (lock_error_may_pass(error)) {
             call_set_timer(a, worker, a->now_us + LOCK_RETRY_US);
         } else if (w->stage == WAITER_LOOKING) {
-            give_up(a, w, rpc_lock_error(error));
+            give_up(a, w, lock_call_error(a, worker, error));
         } else {
             call_finish(a, worker); /* the key has gone with its lease, or was never put */
         }
@@ -641,7 +646,7 @@ static void unlock_message(struct client_actor *a, struct client_call *call, str
         error = ERR_TOO_LARGE;
     }
     if (error != OK) {
-        call_fail(a, call, rpc_lock_error(error));
+        call_fail(a, call, lock_call_error(a, call, error));
         return;
     }
     call_propose(a, call, &removal);

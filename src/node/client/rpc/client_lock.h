@@ -30,5 +30,7 @@ void lock_propose_guarded(struct client_actor *a, struct client_call *call, stru
 
 /* Is the error of a step temporary, so that another try makes sense? */
 bool lock_error_may_pass(enum err error);
+/* As rpc_lock_error, for the error of a step of this call. */
+struct rpc_error lock_call_error(struct client_actor *a, const struct client_call *call, enum err error);
 
 #endif

@@ -16,42 +16,96 @@
 #include "node/client/access/access.h"
 #include "node/groups/group_links.h"
 #include "node/multi/key_sizes.h"
+#include "node/request/unavailable.h"
 
 #include <stdio.h>
 #include <string.h>
 
 /* ---- outages ------------------------------------------------------------------------------------- */
 
-/* The outage that keeps the group from writing; NULL: there is none. An outage that group 0 has caused is over as soon
- * as this node knows a leader, because a->state.leader_id is newer than the list of outages. */
+#define ADVICE_MAX 160
+
 static const struct outage *outage_of(const struct client_actor *a, uint32_t group)
 {
-    const struct outage *outage = outages_find(&a->state.outages, group);
-    return outage != NULL && (outage->cause != GROUP_DEFAULT || a->state.leader_id == 0) ? outage : NULL;
+    return unavailable_outage(&a->state, group);
+}
+
+/* Returns what follows "has no leader": that the quorum is lost for good, or the members to start. It may be empty. */
+static const char *advice_of(const struct client_actor *a, const struct outage *outage, bool with_names,
+                             char out[ADVICE_MAX])
+{
+    const struct configuration *c = &a->state.configuration;
+    out[0] = '\0';
+    if (outage == NULL || outage->cause != outage->group || a->routes.map->recovery_id != 0) {
+        return out;
+    }
+    if (outage->is_lost) {
+        return " and " OUTAGE_IS_LOST ": " OUTAGE_RECOVER_STEPS;
+    }
+    size_t used = 0;
+    for (size_t i = 0; with_names && i < c->count && used + sizeof(": start ") + MEMBER_NAME_MAX < ADVICE_MAX; i++) {
+        if ((outage->missing >> i & 1) != 0) {
+            used += (size_t)snprintf(out + used, ADVICE_MAX - used, "%s%s", used > 0 ? ", " : ": start ",
+                                     c->members[i].name);
+        }
+    }
+    return out;
+}
+
+/* A list of outages that is being written. */
+struct outage_list {
+    char *text;
+    size_t used, unnamed;
+};
+
+static void list_add(struct outage_list *list, const char *first, const char *second)
+{
+    if (list->used + strlen(first) + strlen(second) + sizeof("; ; and 512 more") >= PARTITION_OUTAGES_TEXT_MAX) {
+        list->unnamed++;
+        return;
+    }
+    /* doctor splits this list at "; partition ", also across versions. */
+    list->used += (size_t)snprintf(list->text + list->used, PARTITION_OUTAGES_TEXT_MAX - list->used, "%s%s%s",
+                                   list->used > 0 ? "; " : "", first, second);
+}
+
+static void list_outages(const struct client_actor *a, bool with_bounds, bool lost, struct outage_list *list)
+{
+    const struct partition_map *map = a->routes.map;
+    for (size_t i = 0; routes_have_map(&a->routes) && i < partition_map_group_count(map); i++) {
+        const struct partition *p = partition_map_group_at(map, i);
+        const struct outage *outage = outage_of(a, p->group);
+        char text[PARTITION_OUTAGE_TEXT_MAX], advice[ADVICE_MAX];
+        if (lost != (outage != NULL && outage->is_lost && outage->cause == p->group) ||
+            (i == map->count && map->transfer.has_spare && map->transfer.phase != TRANSFER_SWITCHING)) {
+            continue; /* requests wait for the spare group only while the keys switch to it */
+        }
+        if (outage != NULL) {
+            list_add(list, partition_outage_text(map, p->group, outage->cause, with_bounds, text),
+                     advice_of(a, outage, with_bounds, advice));
+        } else if (p->awaited_revision != 0) {
+            (void)snprintf(text, sizeof(text), "partition %s ", p->name);
+            list_add(list, text, OUTAGE_AWAITS_BACKUP);
+        }
+    }
 }
 
 void client_outages_text(const struct client_actor *a, bool with_bounds, char out[PARTITION_OUTAGES_TEXT_MAX])
 {
-    const struct partition_map *map = a->routes.map;
-    size_t used = 0, unnamed = 0, count = routes_have_map(&a->routes) ? partition_map_group_count(map) : 0;
+    struct outage_list list = {.text = out};
     out[0] = '\0';
-    for (size_t i = 0; i < count; i++) {
-        const struct outage *outage = outage_of(a, partition_map_group_at(map, i)->group);
-        char text[PARTITION_OUTAGE_TEXT_MAX];
-        if (outage == NULL ||
-            (i == map->count && map->transfer.has_spare && map->transfer.phase != TRANSFER_SWITCHING)) {
-            continue; /* requests wait for the spare group only while the keys switch to it */
-        }
-        if (used + sizeof(text) + sizeof("; and 512 more") >= PARTITION_OUTAGES_TEXT_MAX) {
-            unnamed++;
-            continue;
-        }
-        /* doctor splits this list at "; partition ", also across versions. */
-        used += (size_t)snprintf(out + used, PARTITION_OUTAGES_TEXT_MAX - used, "%s%s", used > 0 ? "; " : "",
-                                 partition_outage_text(map, outage->group, outage->cause, with_bounds, text));
+    if (a->routes.map->recovery_id != 0) {
+        list_add(&list, OUTAGE_IN_RECOVERY, "");
     }
-    if (unnamed > 0) {
-        (void)snprintf(out + used, PARTITION_OUTAGES_TEXT_MAX - used, "; and %zu more", unnamed);
+    const struct outage *first = outage_of(a, GROUP_DEFAULT);
+    if (first != NULL && first->is_lost) {
+        list_add(&list, OUTAGE_CLUSTER_IS_LOST, ": " OUTAGE_RECOVER_STEPS);
+        return;
+    }
+    list_outages(a, with_bounds, true, &list); /* doctor shows only the first one, so the worst come first */
+    list_outages(a, with_bounds, false, &list);
+    if (list.unnamed > 0) {
+        (void)snprintf(out + list.used, PARTITION_OUTAGES_TEXT_MAX - list.used, "; and %zu more", list.unnamed);
     }
 }
 
@@ -62,7 +116,7 @@ bool client_refuse_outages(struct client_actor *a, struct client_call *call, con
     if (outages[0] == '\0') {
         return false;
     }
-    (void)snprintf(text, sizeof(text), "holdfast: %s %s; start a majority of its voters first", why, outages);
+    (void)snprintf(text, sizeof(text), "holdfast: %s %s; restore its quorum first", why, outages);
     call_fail(a, call, (struct rpc_error){.code = GRPC_FAILED_PRECONDITION, .text = text});
     return true;
 }
@@ -122,17 +176,25 @@ static void describe_transfer(const struct partition_map *map, bool with_bounds,
                    (double)t->copied_bytes / (1 << 20));
 }
 
-static void describe_outage(const struct client_actor *a, const struct partition_map *map, uint32_t group,
-                            struct partition_facts *facts)
+static void describe_outage(const struct client_actor *a, const struct partition_map *map, const struct partition *p,
+                            bool with_names, struct partition_facts *facts)
 {
+    uint32_t group = p->group;
+    char advice[ADVICE_MAX];
+    const char *recovery = map->recovery_id != 0 ? "; " OUTAGE_IN_RECOVERY : "";
     const struct outage *outage = outage_of(a, group);
     const struct partition *cause = outage != NULL ? partition_map_running(map, outage->cause) : NULL;
     if (lacks_leader(a, group)) {
-        (void)snprintf(facts->outage, sizeof(facts->outage), "has no leader");
+        (void)snprintf(facts->outage, sizeof(facts->outage), "has no leader%s%s",
+                       advice_of(a, outage, with_names, advice), recovery);
         facts->leader_id = 0; /* a replica without a vote would still name the previous leader */
         facts->leader[0] = '\0';
     } else if (cause != NULL) {
-        (void)snprintf(facts->outage, sizeof(facts->outage), "held, waits for %s", cause->name);
+        (void)snprintf(facts->outage, sizeof(facts->outage), "held, waits for %s%s", cause->name, recovery);
+    } else if (p->awaited_revision != 0) {
+        (void)snprintf(facts->outage, sizeof(facts->outage), OUTAGE_AWAITS_BACKUP "%s", recovery);
+    } else if (map->recovery_id != 0) {
+        (void)snprintf(facts->outage, sizeof(facts->outage), OUTAGE_IN_RECOVERY);
     }
 }
 
@@ -151,7 +213,7 @@ static void answer(struct client_actor *a, struct client_call *call)
         uint32_t group = look->map.items[i].group;
         facts->from_hidden = is_hidden(a, call, &look->map.items[i].from);
         facts->to_hidden = is_hidden(a, call, &look->map.items[i].to);
-        describe_outage(a, &look->map, group, facts);
+        describe_outage(a, &look->map, &look->map.items[i], access_may_see_all(a, call), facts);
         facts->transferring = t->phase != TRANSFER_NONE && (group == t->source || group == t->target);
         if (facts->transferring) {
             describe_transfer(&look->map, access_may_see_all(a, call), facts->progress);

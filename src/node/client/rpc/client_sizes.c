@@ -23,7 +23,7 @@ static void sizes_message(struct client_actor *a, struct client_call *call, stru
         call_fail_with(a, call, error);
     } else {
         call->uncounted = true;
-        call_set_timer(a, call, a->now_us + OUTAGE_CHECK_US);
+        call_set_timer(a, call, a->now_us);
         call_query(a, call, query);
         mem_free(query);
     }

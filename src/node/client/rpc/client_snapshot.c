@@ -71,6 +71,9 @@ static bool are_replicas_disputed(const struct client_actor *a)
 static void ask(struct client_actor *a, struct client_call *call, bool snapshot, int64_t revision)
 {
     const struct snapshot_state state = {.snapshot = snapshot, .hash_revision = revision};
+    if (!snapshot && call_fail_if_any_down(a, call)) {
+        return;
+    }
     if (snapshot && are_replicas_disputed(a)) {
         call_fail_with(a, call, ERR_CORRUPT);
         return;
@@ -176,7 +179,7 @@ static void snapshot_message(struct client_actor *a, struct client_call *call, s
         call_fail_with(a, call, error);
         return;
     }
-    if (client_refuse_outages(a, call, "a backup needs all keys, but")) {
+    if (call_fail_if_any_down(a, call)) {
         return;
     }
     call_begin(a, call);
@@ -257,7 +260,7 @@ static void export_message(struct client_actor *a, struct client_call *call, str
         call_fail_with(a, call, error);
         return;
     }
-    if (client_refuse_outages(a, call, "a backup needs all keys, but")) {
+    if (call_fail_if_any_down(a, call)) {
         return;
     }
     call->state = mem_dup(&state, sizeof(state));

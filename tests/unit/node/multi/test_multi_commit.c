@@ -29,7 +29,8 @@ struct test {
     struct multi_harness harness;
     struct asked asked[REQUESTS_MAX];
     size_t count;
-    bool coordinator_died; /* so the leaders look for commits that it has left */
+    bool coordinator_died;              /* so the leaders look for commits that it has left */
+    const struct harness_group *closed; /* answers all commands with ERR_PARTITION_DOWN; NULL: none */
     uint64_t clock_us;
     size_t errors[3]; /* answers that are OK, refusals, unknown */
 };
@@ -73,7 +74,9 @@ static void propose(struct test *t, struct harness_group *g, struct raft_propose
 {
     struct multi_harness *h = &t->harness;
     uint64_t luck = random_below(&h->seed, 100);
-    if (luck < 3) {
+    if (g == t->closed) {
+        answer_down(&h->actors, m->request_id, 0);
+    } else if (luck < 3) {
         answer_error(&h->actors, m->request_id, ERR_LEADER_CHANGED);
     } else if (luck < 6 && REQUEST_CLIENT_OF(m->request_id) == MULTI_CLIENT) {
         struct entry noop = {.type = ENTRY_NOOP};
@@ -521,5 +524,23 @@ static void a_dead_coordinator_leaves_no_half_commit(void)
     CU_ASSERT_TRUE(happened < short_or_long(ROUNDS / 3 - 1, ROUNDS - 5));
 }
 
+/* Group 1 rejects its probe, and group 2 its PREPARE. */
+static void a_closed_group_is_named_and_nothing_changes(void)
+{
+    for (size_t group = 1; group < MULTI_GROUPS; group++) {
+        struct test *t = mem_zalloc(sizeof(*t));
+        harness_open(&t->harness, group);
+        agree(&t->harness);
+        t->closed = &t->harness.groups[group];
+        const struct command all = {.op = COMMAND_DELETE_RANGE, .key = view_of("a", 1), .range_end = view_of("\0", 1)};
+        send_command(t, &all, MULTI_GROUPS);
+        settle(t);
+        CU_ASSERT_EQUAL_FATAL(t->asked[0].error, ERR_PARTITION_DOWN);
+        CU_ASSERT_EQUAL(t->asked[0].result->down_group, group);
+        check(t);
+        test_free(t);
+    }
+}
+
 SUITE("node multi: two-phase commits", TEST(commits_are_those_of_one_store),
-      TEST(a_dead_coordinator_leaves_no_half_commit))
+      TEST(a_dead_coordinator_leaves_no_half_commit), TEST(a_closed_group_is_named_and_nothing_changes))
