@@ -6,7 +6,7 @@ import json
 import threading
 import unittest
 
-from harness import archive, cluster as e2e, ctl, groups
+from harness import archive, cluster as e2e, ctl, groups, spreading
 from harness.kv_calls import ALL, call, grant, keys_of, puts, refusal
 
 import grpc
@@ -41,9 +41,9 @@ class Down(unittest.TestCase):
         groups.at_rest(cluster.start()["n1"])
         return cluster
 
-    def start_five(self):
+    def start_five(self, kind=e2e.Cluster):
         """Group 0 survives the loss of n4 and n5, but "far" does not."""
-        cluster = self.start(e2e.Cluster(5, extra=TWO % '"n3", "n4", "n5"' + "membership = { voters = 5; };"))
+        cluster = self.start(kind(5, extra=TWO % '"n3", "n4", "n5"' + "membership = { voters = 5; };"))
         e2e.wait_until(lambda: "5 voters now" in output(cluster["n1"], "cluster", "status"), "all members vote in group 0")
         return cluster
 
@@ -102,6 +102,21 @@ class Down(unittest.TestCase):
         self.wait_down(one)
         self.rejected("far has no leader", one.client.range, "a", serializable=True)
         self.rejected("far has no leader", one.client.range, *ALL, serializable=True)
+
+    def test_a_partition_that_awaits_a_backup_rejects_requests(self):
+        cluster = self.start(e2e.Cluster(3, extra='partitions = ( { name = "all"; replicas = 3; } );'))
+        one = cluster["n1"]
+        one.client.put("a", "1")
+        path = spreading.save(cluster, "backup.db")
+        spreading.lose_all(cluster)
+        with spreading.without_room(one):
+            spreading.must(one, "snapshot", "restore", path)
+        for node in cluster:
+            node.start()
+        text = "all waits to be loaded from a backup"
+        e2e.wait_until(lambda: text in refusal(one.client.put, "a", "2"), "a write is rejected")
+        self.rejected(text, one.client.range, "a", serializable=True)
+        e2e.wait_until(lambda: text in doctor(one), "doctor says so")
 
     def hold(self, one, three):
         """Kills the decider under load until it has died between a PREPARE and its decision."""
