@@ -36,7 +36,8 @@ class Document(unittest.TestCase):
         return e2e.wait_until(lambda: self.site.desk.must("holdfastctl", *words), " ".join(words), every_s=0.2)
 
     def put_and_archive(self, key, value):
-        revision = int(json.loads(self.ctl("put", key, value, "-o", "json"))["revision"])
+        put = e2e.wait_until(lambda: self.ctl("put", key, value, "-o", "json"), "the cluster accepts writes", every_s=0.2)
+        revision = int(json.loads(put)["revision"])
         e2e.wait_until(lambda: json.loads(self.ctl("cluster", "status", "-o", "json")).get("backup", {}).get("archived_revision", 0)
                        >= revision, "the put is archived", 120, 0.5)
         self.assertGreater(revision, self.revision)
