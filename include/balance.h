@@ -28,7 +28,7 @@
 #include "placement.h"
 
 #define BALANCE_MOVES_MAX 32
-/* The disk space that a node needs during a load beside the rows: raft.db and the write-ahead logs grow by that much. */
+/* The disk space that a node needs during a load beside the rows, for raft.db and the write-ahead logs. */
 #define BALANCE_LOAD_LOG_BYTES (UINT64_C(64) << 20)
 
 /* A node's knowledge of all groups. All borrowed. */

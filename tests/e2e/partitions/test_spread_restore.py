@@ -4,9 +4,10 @@ second step. test_spread_restore_large.py does the same on small disks."""
 import json
 import os
 import pathlib
+import struct
 import unittest
 
-from harness import archive, cluster as e2e, ctl, groups, secured, spreading, users, watching
+from harness import archive, cluster as e2e, ctl, groups, rpc, secured, spreading, users, watching
 from harness.kv_calls import ALL, call, grant, keys_of, puts, refusal
 
 THREE = ('partitions = ( { name = "a"; to = "h"; }, { name = "h"; from = "h"; to = "p"; replicas = 3; },'
@@ -54,6 +55,23 @@ class Restores(unittest.TestCase):
         for words in (["partition", "merge", "h", "p"], ["check"], ["snapshot", "save", os.path.join(cluster.directory, "again.db")]):
             code, out, err = ctl.ctl(cluster.endpoints, *words)
             self.assertEqual(code, 0, out + err)
+
+    def check_bad_requests(self, node):
+        messages, p = rpc.proto("holdfast"), groups.partitions(node)["p"]
+
+        def load(**fields):
+            request = messages.LoadPartitionRequest(**{"group": p.group, "revision": p.awaited_revision} | fields)
+            return node.client.call("/holdfast.v1.Cluster/LoadPartition", request, messages.LoadPartitionResponse)
+
+        def row(key, deleted=False):
+            return struct.pack("<6Q?I", 1 << 20, 1, 1, 0, 0, 0, deleted, len(key)) + key + bytes(4)
+        e2e.wait_until(load, "the partition tells its position")
+        for fields in ({"group": 0}, {"group": 99}, {"revision": p.awaited_revision + 1}):
+            self.assertIn("does not await", refusal(load, **fields))
+        for fields in ({"rows": b"?"}, {"rows": row(b"a")}, {"rows": row(b"p", deleted=True)},
+                       {"through": (p.awaited_revision + 1) << 20}):
+            self.assertTrue(refusal(load, **{"through": 1 << 20} | fields), fields)
+        self.assertEqual((load().position, load().complete), (0, False))
 
     def test_writes_wait_for_a_second_replica(self):
         cluster, path, keys = self.saved(THREE.replace('to = "p"; replicas = 3', 'to = "p"; replicas = 1'))
@@ -107,6 +125,9 @@ class Restores(unittest.TestCase):
             cluster[name].start()
         e2e.wait_until(lambda: call(one.client, "Lease/LeaseRevoke", ID=ending), "a lease ends before its keys are loaded")
         self.assertIn("awaits its keys", ctl.ctl(one.client_address, "partition", "split", "q")[2])
+        self.assertIn("waits to be loaded", refusal(one.client.range, "p"))
+        self.assertNotEqual(ctl.ctl(one.client_address, "snapshot", "save", path + ".empty")[0], 0)
+        self.check_bad_requests(one)
         self.assertTrue(json.loads(spreading.must(one, "snapshot", "restore", path, "-o", "json"))["done"])
         self.check_loaded(cluster, keys)
         self.assertIn("is used by process", spreading.run(one, "snapshot", "restore", path)[2])
@@ -130,6 +151,7 @@ class Restores(unittest.TestCase):
         self.assertEqual((first["needs_load"], first["keys"]), (True, len(keys)))
         for node in cluster:
             node.start()
+        e2e.wait_until(lambda: groups.ask(one), "the restored node runs")
         cluster.start_service(one)  # it must not archive the empty partitions
         e2e.wait_until(lambda: "awaits revision" in spreading.run(one, "backup", "restore", "--rev", "2")[2], "another point is refused")
         spreading.must(one, *words)
@@ -137,6 +159,28 @@ class Restores(unittest.TestCase):
         cluster.wait_archived(one.client.put("p/later", "v").header.revision)
         code, out, err = cluster.backup("verify")
         self.assertEqual(code, 0, out + err)
+
+    def test_a_load_after_a_restore_at_bootstrap_uses_the_root_password_file(self):
+        old = self.keep(archive.Archived(1, extra=THREE)).start_all()
+        old.wait_archived(old["n1"].client.put("p", "kept").header.revision)
+        old.stop_services()
+        password = pathlib.Path(old.directory, "password")
+        password.write_text(users.password("root"), encoding="ascii")
+        password.chmod(0o600)
+        cluster = self.keep(e2e.Cluster(3, name="new", extra=f'backup = {{ restore_from = "{old.archive}"; }};'
+                                                             f'auth = {{ root_password_file = "{password}"; }};'))
+        one = cluster["n1"]
+        with spreading.without_room(one):
+            for node in cluster:
+                node.start()
+            one.wait_log("loaded in a second step")
+            one.wait_log("rerun this command")
+            one.terminate()
+        one.start()
+        e2e.wait_until(cluster["n2"].listening, "n2 has joined")
+        e2e.wait_until(lambda: spreading.must(cluster["n2"], "backup", "restore", "--archive", str(old.archive)), "the keys are loaded")
+        with users.User(one.client_address) as root:
+            self.assertEqual(e2e.wait_until(lambda: root.log_in("root").range("p"), "a read").kvs[0].value, b"kept")
 
     def test_a_load_with_tls_and_users(self):
         cluster = self.keep(secured.Cluster(3, extra=THREE)).start()
@@ -151,6 +195,7 @@ class Restores(unittest.TestCase):
             spreading.must(one, "snapshot", "restore", path)
         for node in cluster:
             node.start()
+        e2e.wait_until(one.listening, "the restored node runs")
         e2e.wait_until(lambda: "root role" in spreading.run(one, "snapshot", "restore", path, *cluster.client_files("alice").options)[2],
                        "a user is rejected")
         password = pathlib.Path(cluster.directory, "password")
