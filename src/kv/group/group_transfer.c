@@ -6,6 +6,10 @@
 #include "kv/digest.h"
 #include "kv/write/large_delete.h"
 
+/* After so many bytes of a load, the next entry waits until kv.db has them. Nothing else slows a load down, and rows
+ * that wait for a flush need disk space in raft.db and in a larger write-ahead log. */
+#define LOAD_FLUSH_BYTES (UINT64_C(2) << 20)
+
 enum err group_transfer_load(struct kv *kv)
 {
     struct view row;
@@ -119,6 +123,7 @@ static enum err import_rows(struct kv *kv, const struct transfer_step *s)
     if (!rows_are_sound(t, s)) {
         return ERR_MALFORMED;
     }
+    const uint64_t bytes_before = t->bytes;
     while (transfer_row_decode(&in, &row)) {
         /* The depth only decides how far later rows jump back, so it may begin again. */
         const struct kv_current newest = {.key = row.key,
@@ -136,6 +141,9 @@ static enum err import_rows(struct kv *kv, const struct transfer_step *s)
     }
     t->imported = s->through;
     kv->hurried_number = kv->next_number; /* so that the switch waits for a small batch */
+    if (t->id == TRANSFER_LOAD_ID && t->bytes / LOAD_FLUSH_BYTES != bytes_before / LOAD_FLUSH_BYTES) {
+        kv->awaited_number = kv->next_number;
+    }
     if (s->last) {
         t->role = TRANSFER_HAS_ALL;
         kv->awaited_number = kv->next_number;

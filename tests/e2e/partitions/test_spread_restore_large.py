@@ -11,12 +11,12 @@ from harness import archive, cluster as e2e, ctl, disks, groups, rpc, spreading
 from harness.kv_calls import call, puts
 
 MIB = 1 << 20
-DISK_BYTES = 384 * MIB  # two thirds for the replicas, and the rest for raft.db and the write-ahead logs
+DISK_BYTES = 448 * MIB  # two thirds for the replicas, and the rest for raft.db, the write-ahead logs and the reserves
 VALUE_BYTES = 64 << 10
 KEYS_IN_TXN = 8
 PREFIXES = "abcdefghi"
 SETTINGS = (groups.listed(PREFIXES[1:]).replace("}", "replicas = 3; }") +
-            f"store = {{ reserve_bytes = 0; low_space_bytes = {16 * MIB}; }};")
+            f"store = {{ reserve_bytes = {16 * MIB}; low_space_bytes = {48 * MIB}; }};")
 
 
 def digest(node):

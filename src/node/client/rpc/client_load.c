@@ -9,6 +9,13 @@
 static const struct rpc_error not_awaited = {GRPC_FAILED_PRECONDITION,
                                              "holdfast: the partition does not await a backup of this revision"};
 
+/* A majority with room would not suffice, because the load would then fill the remaining disk completely. */
+static bool has_full_host(const struct client_actor *a, uint32_t group)
+{
+    const struct partition *p = partition_map_of_group(a->routes.map, group);
+    return placement_lacks_room(p, &a->state.configuration, NULL, &a->state.rooms, 1) != NULL;
+}
+
 static void load_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     struct buffer step = {0};
@@ -18,7 +25,7 @@ static void load_message(struct client_actor *a, struct client_call *call, struc
         call_fail(a, call, not_awaited);
     } else if (error != OK) {
         call_fail_with(a, call, error);
-    } else if (stuck_writes_is_full(&a->state.stuck, group)) {
+    } else if (has_full_host(a, group)) {
         call_fail_with(a, call, ERR_NO_SPACE_LEFT);
     } else {
         const struct command command = {
