@@ -588,8 +588,8 @@ static const struct usage_command commands[] = {
      .effect = USAGE_READS,
      .text = "With --etcd FILE: write a snapshot that etcd can restore",
      .options = {"etcd", "from", "force=Accept an etcd database even if its WAL may contain newer writes"},
-     .details = "The snapshot contains keys, history, leases, users and roles; backups of partitioned clusters have "
-                "no history. FILE is written as in snapshot save.",
+     .details = "The snapshot contains keys, history, leases, users and roles. FILE is written as in "
+                "snapshot save.",
      .example = "holdfastctl snapshot export --etcd etcd.db\n"
                 "holdfastctl snapshot export --etcd etcd.db --from backup.db"},
     {.group = STORE,
@@ -598,11 +598,14 @@ static const struct usage_command commands[] = {
      .run = command_snapshot_salvage,
      .offline = true,
      .text = "Offline: build a backup from a stopped node's data directory",
-     .options = {"force=Skip keys that are corrupt or not stored on this node",
+     .options = {"plan=Dry run: show up to which revision each range would be saved",
+                 "force=Skip keys that are corrupt or not stored on this node",
                  "file=This node's configuration file (default: " CLI_CONFIG_DEFAULT ")"},
-     .details = "Use this after permanent quorum loss, or when the only replica is corrupt. The latest writes may be "
-                "missing, and transactions may be incomplete.",
-     .example = "holdfastctl snapshot salvage salvaged.db -f /etc/holdfast/holdfast.conf"},
+     .details = "Use this after permanent quorum loss, or when the only replica is corrupt. It keeps all that this "
+                "node has received. If a partition lacks its part of a transaction, the partitions concerned go back "
+                "to the last revision at which they agree.",
+     .example = "holdfastctl snapshot salvage salvaged.db --plan\n"
+                "holdfastctl snapshot salvage salvaged.db -f /etc/holdfast/holdfast.conf"},
     {.group = STORE,
      .name = "snapshot status",
      .arguments = "FILE",

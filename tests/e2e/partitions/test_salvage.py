@@ -219,6 +219,8 @@ class WholeTransactions(Case):
         self.stop()
         put_back(2)
         remove_log(self.node)
+        plan = self.command(self.node, "snapshot", "salvage", self.backup, "--plan")
+        self.assertEqual(("go back" in plan, os.path.exists(self.backup)), (True, False))
         said = self.salvage()
         self.assertIn(f'group 1 has the keys before "g" up to revision {torn - 1}; its later changes are left out', said)
         self.assertLess(said.index(f"go back to revision {torn - 1}"), said.index("Snapshot saved"))
