@@ -95,19 +95,6 @@ MUST_USE enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl
  */
 MUST_USE enum err backup_contents(struct backup *b, struct backup_sink *sink, struct problem *problem);
 
-/*
- * Replaces the history that backup_contents gives, from backup_history_end on. The file stays as it is. Add the changes
- * from the compacted revision on in their order, and the older keys in any order. After an error, only close the
- * backup.
- *
- * ERR_IO: of a temporary file. ERR_CORRUPT: the changes do not lead to the backup's keys.
- */
-MUST_USE enum err backup_history_begin(struct backup *b, struct problem *problem);
-MUST_USE enum err backup_history_add(struct backup *b, const struct key_value *pair, bool deleted,
-                                     struct problem *problem);
-MUST_USE enum err backup_history_end(struct backup *b, int64_t revision, int64_t compact_revision,
-                                     struct problem *problem);
-
 /* ---- restoring ----------------------------------------------------------------------------------- */
 
 /* The node that a restore makes. All pointers are borrowed. */

@@ -513,7 +513,6 @@ void backup_close(struct backup **b)
     (void)sqlite3_finalize(freed->lease);
     (void)sqlite3_finalize(freed->first);
     (void)sqlite3_finalize(freed->row);
-    (void)sqlite3_finalize(freed->add);
     db_close(&freed->db);
     vfs_file_close(&freed->file);
     partition_map_free(&freed->facts.partitions);

@@ -16,8 +16,7 @@ struct backup {
     char *path; /* in full, links resolved */
     struct vfs_file *file;
     struct db db; /* opened by db_open_immutable, so it has no statements of db_open */
-    sqlite3_stmt *scan, *lease, *first, *row, *add;
-    bool has_added;               /* the history comes from the temporary table of backup_history.c */
+    sqlite3_stmt *scan, *lease, *first, *row;
     struct view prefix;           /* the scan returns only keys that begin so */
     uint8_t sha256[SHA256_BYTES]; /* of the database, as computed when the backup was checked */
     struct backup_facts facts;

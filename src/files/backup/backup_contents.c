@@ -21,13 +21,6 @@
     " WHERE change NOT IN" \
     " (SELECT previous_change FROM history WHERE change < (?1 + 1) << 20 AND previous_change <> 0)" \
     " AND NOT (deleted AND change < ?1 << 20) ORDER BY change"
-/*
- * The changes that backup_history.c has added. The rowid serves as the sub number, which need only ascend within a
- * revision.
- */
-#define ADDED_CHANGES \
-    "SELECT revision, deleted, key, value, create_revision, version, lease, rowid" \
-    " FROM temp.added ORDER BY revision, rowid"
 /* clang-format on */
 
 enum err backup_each_row(sqlite3 *db, const char *sql, backup_row_fn *take, struct backup_sink *sink)
@@ -76,14 +69,12 @@ static enum err give_rows(struct backup *b, struct backup_sink *sink)
 {
     sqlite3 *db = b->db.handle;
     bool has_system = b->db.format >= DB_FORMAT_0_1 + FEATURE_LEVEL_PARTITIONS;
-    if (has_system && !b->has_added) {
+    if (has_system) {
         enum err error = backup_each_row(db, EVENTS_FROM, take_events_from, sink);
         if (error != OK) {
             return error;
         }
-    }
-    if (has_system) {
-        enum err error = backup_each_row(db, AUTH_ROWS, take_auth_row, sink);
+        error = backup_each_row(db, AUTH_ROWS, take_auth_row, sink);
         if (error != OK) {
             return error;
         }
@@ -92,7 +83,7 @@ static enum err give_rows(struct backup *b, struct backup_sink *sink)
     if (error != OK) {
         return error;
     }
-    return backup_each_row(db, b->has_added ? ADDED_CHANGES : CHANGES, take_change, sink);
+    return backup_each_row(db, CHANGES, take_change, sink);
 }
 
 enum err backup_contents(struct backup *b, struct backup_sink *sink, struct problem *problem)
