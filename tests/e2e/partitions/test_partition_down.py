@@ -233,6 +233,29 @@ class Down(unittest.TestCase):
         cluster.wait_archived(one.client.put("a", "1").header.revision)
         self.assertNotIn("gets a hole", one.log_text())
 
+    def test_the_archive_starts_over_after_a_recovery(self):
+        """The archive has a write that the survivor lacks, and must not restore it."""
+        one, _, three, four, five = cluster = self.start_five(archive.Archived)
+        cluster.start_service(one)
+        cluster.wait_archived(one.client.put("a", "kept").header.revision)
+        e2e.wait_until(lambda: three.client.range("a", serializable=True).count, "the survivor has the first write")
+        three.kill9()
+        cluster.wait_archived(e2e.wait_until(lambda: one.client.put("b", "lost"), "a put").header.revision)
+        four.kill9()
+        five.kill9()
+        three.start()
+        self.wait_down(one)
+        e2e.wait_until(lambda: one.client.put("z", "during the outage"), "the healthy partition serves")
+        e2e.wait_until(lambda: ctl.ctl(one.client_address, "recover", "--force")[0] == 0, "the recovery succeeds", every_s=1)
+        cluster.wait_archived(e2e.wait_until(lambda: one.client.put("c", "later"), "a put").header.revision)
+        keys = archive.dump(one.client)
+        self.assertEqual([key[0] for key in keys], [b"a", b"c", b"z"])
+        code, out, err = cluster.backup("verify")
+        self.assertEqual(code, 0, out + err)
+        cluster.extra = cluster.extra[cluster.extra.index("backup ="):]
+        self.assertEqual(cluster.restored(cluster.empty_node())["keys"], len(keys))
+        e2e.wait_until(lambda: not cluster.report().problem, "the service reports no problem")
+
 
 if __name__ == "__main__":
     e2e.main()
