@@ -410,6 +410,10 @@ void doctor_check_cluster(struct doctor *d)
     }
     if (d->cluster->outage[0] != '\0') {
         report_outage(d);
+    } else if (d->cluster->awaits_replicas) {
+        doctor_report(d, "partition_down", CRITICAL, NULL,
+                      "Start the other nodes. To accept a single copy instead, run `holdfastctl cluster scale 1`.",
+                      "Some keys cannot be written, because the restored data is not replicated yet.");
     }
     check_catch_ups(d, true);
     check_catch_ups(d, false);

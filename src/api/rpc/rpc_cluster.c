@@ -373,6 +373,7 @@ uint8_t *rpc_get_cluster_encode(const struct response_header *header, const stru
     char outage[sizeof(facts->outage)], damage[sizeof(facts->damage)];
     struct rpc_alarms alarms;
     response.outage = memcpy(outage, facts->outage, sizeof(outage));
+    response.awaits_replicas = facts->awaits_replicas;
     response.damage = memcpy(damage, facts->damage, sizeof(damage));
     response.alarms = rpc_alarms_of(&facts->alarms, &alarms);
     response.n_alarms = facts->alarms.count;

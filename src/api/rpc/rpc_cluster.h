@@ -32,6 +32,7 @@ struct cluster_facts {
     bool change_pending;
     uint64_t leader_id; /* 0: unknown */
     char outage[PARTITION_OUTAGES_TEXT_MAX];
+    bool awaits_replicas;
     struct alarms alarms;
     char damage[ALARMS_TEXT_MAX];
     const struct cluster_report *report;

@@ -113,9 +113,9 @@ struct rpc_error rpc_error_of(enum err error)
     case ERR_PARTITION_DOWN:
         return (struct rpc_error){CODE_UNAVAILABLE, "holdfast: a partition is unavailable" RPC_NOT_EXECUTED};
     case ERR_NOT_REPLICATED:
-        return (struct rpc_error){CODE_UNAVAILABLE,
-                                  "holdfast: the restored data is not replicated yet, so the write was not executed; "
-                                  "start the other nodes, or accept a single copy with 'holdfastctl cluster scale 1'"};
+        return (struct rpc_error){
+            CODE_UNAVAILABLE, "holdfast: the restored data is not replicated yet (start the other nodes, or accept a "
+                              "single copy with 'holdfastctl cluster scale 1')" RPC_NOT_EXECUTED};
     case ERR_TIMEOUT:
         return (struct rpc_error){CODE_UNAVAILABLE, "etcdserver: request timed out"};
     /* An answer in parts has no such limit, but that of a transaction or one sorted by value cannot be sent in

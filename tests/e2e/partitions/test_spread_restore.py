@@ -83,9 +83,12 @@ class Restores(unittest.TestCase):
         for write in (lambda: one.client.put("a", "v"), lambda: one.client.delete("h", "q"), lambda: grant(one.client),
                       lambda: call(one.client, "KV/Txn", success=puts([b"h", b"p"]))):
             self.assertIn(NOT_REPLICATED, refusal(write))
+        self.assertIn(NOT_REPLICATED, ctl.ctl(one.client_address, "doctor")[1])
+        self.assertIn(NOT_REPLICATED, e2e.http_get(one.client_address, "/health")[1])
         for name in ("n2", "n3"):
             cluster[name].start()
-        e2e.wait_until(lambda: one.client.put("p", "v"), "a write is accepted")
+        one.wait_healthy()
+        one.client.put("p", "v")
         self.assertGreater(len(groups.partitions(one)["p"].voting), 1)
         e2e.wait_until(lambda: one.client.put("a", "v", lease=grant(one.client)), "all writes are accepted")
 

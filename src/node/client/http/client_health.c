@@ -181,6 +181,9 @@ static const char *known_reason(const struct client_actor *a, struct view query,
     if (all && outage_reason(a, room)) {
         return room;
     }
+    if (all && a->routes.map->may_await_replica) {
+        return "the restored data is not replicated yet, so writes are rejected";
+    }
     return a->state.port == PORT_PROBES ? not_serving_reason(a) : NULL;
 }
 

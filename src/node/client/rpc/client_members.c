@@ -199,6 +199,7 @@ static void fill_facts(const struct client_actor *a, const struct node_status *s
         backup_problem_hide(out->backup.report.problem);
     }
     client_outages_text(a, sees_all, out->outage);
+    out->awaits_replicas = a->routes.map->may_await_replica;
     client_damage_text(a, out->damage);
     certificates_describe(&a->shared.certificates, a->now_us, &out->certificates);
 }
