@@ -160,8 +160,9 @@ MUST_USE enum err auth_change_apply(struct auth *auth, const struct auth_change 
 
 /* Adds a row that a writer got. ERR_CORRUPT: the state may then have a part of the row. */
 MUST_USE enum err auth_rows_load(struct auth *auth, struct view name, struct view value);
-/* Raises the revision, and writes the row that has it. */
-void auth_rows_raise_revision(struct auth *auth, uint64_t revision, const struct auth_writer *writer);
+/* Raises the revision above any that a cluster which goes back in time may have reached, and writes its row. The new
+ * one is now_ms, unless that clock is behind. False: the revision is too high for that, and stays. */
+MUST_USE bool auth_rows_jump(struct auth *auth, uint64_t now_ms, const struct auth_writer *writer);
 
 /* ---- rights (auth_rights.c) ------------------------------------------------------------------------ */
 

@@ -290,7 +290,7 @@ bool kv_unfinished_commit(const struct kv *kv, struct kv_commit *out);
 struct group_state;
 void kv_group_state(const struct kv *kv, uint32_t group, struct group_state *out);
 /* As kv_group_state, for the state after these further entries. It changes nothing. kv.db must have all that was
- * applied. Returns OK or a fatal store error. */
+ * applied. It stops early at an entry that needs the earlier ones in kv.db. Returns OK or a fatal store error. */
 MUST_USE enum err kv_group_state_after(struct kv *kv, uint32_t group, const struct entries *tail,
                                        struct group_state *out);
 

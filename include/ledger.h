@@ -15,6 +15,8 @@
 #include "base.h"
 
 #define LEDGER_INTERVALS_MAX 16
+/* The partner under which a group records that it has given or received keys, because it is not told by whom. */
+#define LEDGER_OTHER_SIDE UINT32_MAX
 
 /*
  * Zero-initialised, with `group` set, has no revisions.

@@ -58,6 +58,8 @@ struct partition {
     uint64_t awaited_bytes;
     /* The partition was restored on one node. It rejects writes until it is replicated (balance_restored). */
     bool awaits_replica;
+    /* With awaited_revision: the lost group that this one replaces, until the recovery has fixed that revision. */
+    uint32_t replaced_group;
 };
 
 /* The phases of a split or merge, in their order (transfer.h). */

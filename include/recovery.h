@@ -29,6 +29,8 @@ struct closure {
     int64_t cut;       /* it goes back to this revision; 0: it keeps its changes */
     uint64_t undone;   /* going back has passed the changes up to this one ... */
     uint64_t undo_to;  /* ... and ends with this one */
+    /* The cut of the last finished recovery in which it went back, and the revision with which it opened then. */
+    int64_t last_cut, last_opened;
 };
 
 /* A commit that a decider has recorded, and that a participant may not have finished yet. */
@@ -96,10 +98,11 @@ struct recovery_cut recovery_find_cut(struct group_state *states, size_t count);
  * while the group is prepared, and is answered with the group's state.
  */
 enum recovery_kind {
-    /* The survivor appends it together with its new configuration, without COMMAND_AT. It closes the group. */
+    /* The survivor appends it together with its new configuration, without COMMAND_AT. It closes the group. In
+     * group 0, `data` is the time in milliseconds as u64, to which the revision of users and roles jumps. */
     RECOVERY_FORCED,
     /* Raises the fence, and takes a step towards serving exactly [from, to). Repeat it until the transfer's role is
-     * OVER, and drop the foreign rows while it is DROPS (transfer.h). ERR_INVALID: the group lacks rows of these keys. */
+     * OVER, and drop the foreign rows while it is DROPS (transfer.h). ERR_INVALID: it lacks rows of these keys. */
     RECOVERY_FIT,
     /* Closes the group. If `revision` is not 0, the group is to go back to it. ERR_COMPACTED. */
     RECOVERY_CLOSE,
@@ -107,7 +110,7 @@ enum recovery_kind {
     RECOVERY_UNDO,
     /* In group 0: the group `group` has keys of the leases `data`. The answer is the ids of those that do not exist. */
     RECOVERY_JOIN_LEASES,
-    /* Deletes some keys of the leases `data`, and the leases without keys. The result says `more` until all are gone. */
+    /* Deletes some keys of the leases `data`, and the leases without keys. The result says `more` until all go. */
     RECOVERY_END_LEASES,
     /* Ends the recovery in this group. After lost writes, it compacts all history and cancels the watchers. */
     RECOVERY_OPEN,
@@ -120,7 +123,7 @@ enum recovery_kind {
 struct recovery_step {
     enum recovery_kind kind;
     uint32_t group;   /* of the group that the step is about */
-    int64_t revision; /* forced: `certain`; close: the cut */
+    int64_t revision; /* forced: `certain`; fit: up to which adopted rows are compacted; close: the cut */
     bool flag;        /* forced: lacks_ledger; fit: the group is to serve no keys */
     struct view from, to;
     struct view data; /* lease ids as u64 each, or an encoded struct group_state */

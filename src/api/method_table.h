@@ -150,6 +150,8 @@
       client_change_partitions_ops, holdfast__v1__change_partitions_request, holdfast__v1__change_partitions_response) \
     X(LOAD_PARTITION, "/holdfast.v1.Cluster/LoadPartition", UNARY, RULE_ROOT, NULL, client_load_partition_ops,         \
       holdfast__v1__load_partition_request, holdfast__v1__load_partition_response)                                     \
+    X(RECOVER, "/holdfast.v1.Cluster/Recover", UNARY, RULE_ROOT, NULL, client_recover_ops,                             \
+      holdfast__v1__recover_request, holdfast__v1__recover_response)                                                   \
     X(CHECK, "/holdfast.v1.Cluster/Check", UNARY, RULE_ROOT, "cluster/check", client_check_ops,                        \
       holdfast__v1__check_request, holdfast__v1__check_response)                                                       \
     X(EXAMINE, "/holdfast.v1.Cluster/Examine", UNARY, RULE_USER, "cluster/examine", client_examine_ops,                \

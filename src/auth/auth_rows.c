@@ -107,11 +107,17 @@ void auth_rows_write_head(const struct auth *auth, const struct auth_writer *wri
     }
 }
 
-void auth_rows_raise_revision(struct auth *auth, uint64_t revision, const struct auth_writer *writer)
+bool auth_rows_jump(struct auth *auth, uint64_t now_ms, const struct auth_writer *writer)
 {
-    ASSERT(revision > auth->revision && revision <= INT64_MAX);
+    enum { SKIP = 1000000 }; /* if the clock is behind */
+    uint64_t revision = now_ms > MAX(auth->revision, SKIP) ? now_ms : auth->revision + SKIP;
+    if (revision > INT64_MAX) {
+        return false;
+    }
     auth->revision = revision;
+    auth->changes++;
     auth_rows_write_head(auth, writer);
+    return true;
 }
 
 void auth_rows_write_signers(const struct auth *auth, const struct auth_writer *writer)

@@ -563,13 +563,19 @@ static const struct usage_command commands[] = {
      .name = "recover",
      .arguments = "--plan|--force",
      .run = command_recover,
-     .offline = true,
-     .text = "Offline: turn a surviving node into a new cluster after permanent quorum loss",
-     .options = {"plan", "force", "file=This node's configuration file (default: " CLI_CONFIG_DEFAULT ")"},
-     .details = "The command refuses to recover while another member still runs. The revision jumps ahead and earlier "
-                "ones are compacted, so that watchers and caches resync.",
+     .effect = USAGE_DESTROYS,
+     .text = "Recover the cluster or its partitions from a permanent quorum loss",
+     .options = {"plan=Dry run: show what would be recovered, and what may be lost", "force=Carry out the recovery",
+                 ("file=Configuration file that specifies the node or the archive (default: " CLI_CONFIG_DEFAULT ")"),
+                 "archive", "identity-file", "s3-credentials-file", "s3-ca-file"},
+     .details = "The surviving nodes keep running. Unreachable members are removed, and each group without quorum goes "
+                "on from its best replica. A partition without any replica is loaded from the backup archive. If a "
+                "survivor lacks part of a transaction, the partitions concerned go back to the last revision at which "
+                "they agree. Watchers of recovered keys resync. Rerun the command if it is interrupted.\n\n"
+                "On a stopped node of a cluster without partitions, and without --endpoints, the command works "
+                "offline: that node becomes the only member of a new cluster.",
      .example = "holdfastctl recover --plan\n"
-                "holdfastctl recover --force -f /etc/holdfast/holdfast.conf"},
+                "holdfastctl recover --force"},
 
     {.group = STORE,
      .name = "snapshot save",

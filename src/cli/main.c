@@ -6,13 +6,18 @@
  * Each other folder holds the commands of its name, except connection/ and output/, which all commands use. Read
  * connection/session.h first, and then keys/kv_commands.c as an example of a command.
  */
+#include "cli/commands.h"
 #include "cli/connection/credentials.h"
 #include "cli/connection/intent.h"
+#include "cli/recover/recover_offline.h"
 
 static int run(struct cli_arguments *arguments)
 {
     struct cli_pin pin = {0};
     cli_arguments_take_passwords(arguments);
+    if (arguments->usage->run == command_recover && recover_is_offline(arguments)) {
+        return recover_offline(arguments);
+    }
     int code = arguments->usage->offline ? CLI_OK : credentials_load(arguments);
     if (code == CLI_OK) {
         code = intent_check(arguments, &pin);

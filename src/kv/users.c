@@ -28,6 +28,12 @@ enum err users_apply(struct kv *kv, struct view change)
     return auth_change_fits(kv->auth, &decoded) ? auth_change_apply(kv->auth, &decoded, &writer) : ERR_AUTH_FULL;
 }
 
+enum err users_jump(struct kv *kv, uint64_t now_ms)
+{
+    return auth_rows_jump(kv->auth, now_ms, &(struct auth_writer){.write = write_row, .context = kv}) ? OK
+                                                                                                      : ERR_CORRUPT;
+}
+
 enum err users_refusal(const struct kv *kv, enum command_op op, uint64_t checked_revision)
 {
     /* With partitions, the node has caught up before its check: the other groups do not know the users. */

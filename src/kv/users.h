@@ -14,6 +14,8 @@ struct kv;
 
 /* Carries out COMMAND_AUTH, and returns its refusal. */
 MUST_USE enum err users_apply(struct kv *kv, struct view change);
+/* Raises the revision of users and roles, so that no token from a lost future counts for a later user or password. */
+MUST_USE enum err users_jump(struct kv *kv, uint64_t now_ms);
 /* For a client's command. checked_revision 0: its node thought that authentication is off. OK or ERR_RIGHTS_CHANGED. */
 MUST_USE enum err users_refusal(const struct kv *kv, enum command_op op, uint64_t checked_revision);
 /* Reads them from the system rows. ERR_CORRUPT. */

@@ -6,6 +6,7 @@
 #include "message.h"
 
 #include "node/install.h"
+#include "node/node_actors.h"
 
 #include <unistd.h>
 
@@ -207,6 +208,29 @@ void release_group_open(struct msg *m)
 void release_forwarded_call(struct msg *m)
 {
     bytes_free(&((struct forwarded_call *)m)->content);
+}
+
+static void release_recovery_call(struct msg *m)
+{
+    struct recovery_call *call = (struct recovery_call *)m;
+    replica_report_free(&call->report);
+    entries_free(&call->tail);
+}
+
+struct recovery_call *recovery_call_new(uint64_t member, uint64_t request_id)
+{
+    struct recovery_call *m = MSG_NEW(struct recovery_call, RAFT_RECOVERY_CALL, release_recovery_call);
+    m->member = member;
+    m->request_id = request_id;
+    return m;
+}
+
+void recovery_call_answer(const struct node_actors *links, struct recovery_call *m, enum report_finding finding)
+{
+    m->base.kind = RAFT_RECOVERY_CALL;
+    m->is_answer = true;
+    m->report.finding = finding;
+    ACTOR_SEND(links->first_raft != NULL ? links->first_raft : links->raft, m);
 }
 
 void release_groups_map(struct msg *m)

@@ -36,6 +36,7 @@
 #include "pilot.h"
 #include "outlook.h"
 #include "raft.h"
+#include "recovery_plan.h"
 #include "rival.h"
 #include "kv_snapshot.h"
 #include "kv_table.h"
@@ -172,6 +173,8 @@ enum raft_kind {
     RAFT_NODE_VIEW,
     RAFT_CONFIRM,
     RAFT_CONFIRMED,
+    RAFT_RECOVERY_CALL,
+    RAFT_RECOVERY_ORDER,
     RAFT_BEHIND, /* struct msg; raft of any group -> raft of group 0: this replica applies entries much too late */
 };
 
@@ -471,6 +474,34 @@ struct raft_space {
     struct disk_usage usage;
 };
 
+/*
+ * An order of a recovery for one replica, and then its report (recovery_plan.h). It may get lost. The same message
+ * travels all the way, and each actor adds to the report:
+ *
+ *   multi -> raft of group 0 (RAFT_RECOVERY_CALL) -> raft of group 0 on that member
+ *         -> for a data group: groups (GROUPS_RECOVERY_ORDER)
+ *         -> raft of the replica (RAFT_RECOVERY_ORDER) -> apply (APPLY_RECOVERY_ORDER)
+ *
+ * Any of them may end it with recovery_call_answer. The report reaches multi, encoded in the result of a CLIENT_REPLY.
+ */
+struct recovery_call {
+    struct msg base;
+    uint64_t member;     /* the receiver, or 0 for this node; at the receiver the sender */
+    uint64_t request_id; /* of multi */
+    uint64_t boot_id;    /* of the sender, because request ids repeat after a restart */
+    bool is_answer;
+    struct recovery_order order;
+    struct replica_report report;
+    bool is_leaderless;   /* raft -> apply: report the state after ... */
+    struct entries *tail; /* ... these further entries; NULL: the log has none */
+    uint64_t tail_after;  /* the index of the last entry before them */
+};
+
+struct recovery_call *recovery_call_new(uint64_t member, uint64_t request_id);
+/* Sends the report with this finding on its way back. The message moves. */
+struct node_actors;
+void recovery_call_answer(const struct node_actors *links, struct recovery_call *m, enum report_finding finding);
+
 /* ---- to log ------------------------------------------------------------------------------------- */
 
 enum log_kind {
@@ -578,6 +609,7 @@ enum groups_kind {
     GROUPS_LEFT,
     GROUPS_REPAIRED,
     GROUPS_RELOAD,
+    GROUPS_RECOVERY_ORDER, /* struct recovery_call */
     GROUPS_RETIRED
 };
 
@@ -716,9 +748,10 @@ enum apply_kind {
     /* struct msg; flush -> apply: a full disk or a lock holds up the batch. Sent once. APPLY_FLUSHED follows if the
      * stall ends. */
     APPLY_FLUSH_STALLED,
-    APPLY_LOGGED,  /* struct log_sequence */
-    APPLY_FETCHED, /* struct fetch_job */
-    APPLY_PURGED,  /* struct flush_purge */
+    APPLY_LOGGED,         /* struct log_sequence */
+    APPLY_FETCHED,        /* struct fetch_job */
+    APPLY_PURGED,         /* struct flush_purge */
+    APPLY_RECOVERY_ORDER, /* struct recovery_call */
 };
 
 /* raft -> apply: a majority has another state than this replica had at this index. Treat kv.db as damaged. */
@@ -1091,6 +1124,7 @@ enum client_kind {
     CLIENT_WALL_CLOCK,
     CLIENT_GROUPS,
     CLIENT_RECOVER,
+    CLIENT_RECOVERY_REQUEST,
     CLIENT_COMPACTED,
     CLIENT_RELOAD,
     CLIENT_SURVEY,
@@ -1182,6 +1216,14 @@ struct client_recover {
     /* The group that waits for a FINISH, and the number of its PREPARE. If the number is 0, no group waits. */
     uint32_t group;
     uint64_t number;
+};
+
+/* client -> multi: plan a recovery from a quorum loss, or start it. CLIENT_REPLY has a RecoverResponse without its
+ * header. */
+struct client_recovery_request {
+    struct msg base;
+    uint64_t request_id;
+    struct recovery_request request;
 };
 
 /* apply of group 0 -> multi: group 0 compacts to this revision, and the other groups must do so too. */

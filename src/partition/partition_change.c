@@ -124,6 +124,10 @@ static bool is_busy(const struct partition_map *m, char *problem)
 {
     const struct partition_transfer *t = &m->transfer;
     char range[PARTITION_RANGE_TEXT_MAX];
+    if (m->recovery_id != 0) {
+        (void)snprintf(problem, PARTITION_PROBLEM_MAX, "a recovery is in progress; retry when it has finished");
+        return true;
+    }
     if (t->phase == TRANSFER_NONE) {
         return false;
     }

@@ -7,8 +7,8 @@
  * before. So a decoded map cannot have gaps or overlaps. Each partition ends with its origin u8 and its first bounds.
  * The transfer follows: phase u8, and unless that is 0: id u64, source u32, target u32, from, to, rows u64, bytes u64,
  * u8 whether there is a spare partition, and that partition. In format 2 each partition ends with u8 whether it is
- * automatic. In format 3 its first level u8, awaited revision u64, awaited bytes u64 and u8 whether it awaits a replica
- * follow, and the map ends with its recovery id u64.
+ * automatic. In format 3 its first level u8, awaited revision u64, awaited bytes u64, u8 whether it awaits a replica
+ * and the replaced group u32 follow, and the map ends with its recovery id u64.
  */
 #include "partition.h"
 #include "feature.h"
@@ -388,6 +388,7 @@ static void write_partition(const struct partition *p, uint8_t format, struct bu
         buffer_u64(out, (uint64_t)p->awaited_revision);
         buffer_u64(out, p->awaited_bytes);
         buffer_u8(out, p->awaits_replica ? 1 : 0);
+        buffer_u32(out, p->replaced_group);
     }
 }
 
@@ -471,6 +472,7 @@ static void read_partition(struct reader *in, uint8_t format, struct partition *
     out->awaited_revision = format >= FORMAT_0_6 ? (int64_t)reader_u64(in) : 0;
     out->awaited_bytes = format >= FORMAT_0_6 ? reader_u64(in) : 0;
     out->awaits_replica = format >= FORMAT_0_6 && read_choice(in, 1) == 1;
+    out->replaced_group = format >= FORMAT_0_6 ? reader_u32(in) : 0;
 }
 
 static void read_transfer(struct reader *in, uint8_t format, struct partition_transfer *out)

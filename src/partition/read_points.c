@@ -63,7 +63,7 @@ bool read_points_waits(const struct read_points *r)
     return false;
 }
 
-void read_points_answer(struct read_points *r, uint64_t term, uint64_t number, uint64_t index, int64_t revision)
+bool read_points_answer(struct read_points *r, uint64_t term, uint64_t number, uint64_t index, int64_t revision)
 {
     for (size_t i = 0; i < r->count && term == r->term; i++) {
         struct read_point *batch = &r->items[i];
@@ -71,8 +71,10 @@ void read_points_answer(struct read_points *r, uint64_t term, uint64_t number, u
             batch->answered = true;
             batch->index = index;
             batch->revision = revision;
+            return true;
         }
     }
+    return false;
 }
 
 bool read_points_take(struct read_points *r, uint64_t commit_index, struct read_point *out)

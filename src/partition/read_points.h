@@ -46,8 +46,9 @@ void read_points_leader(struct read_points *r, uint64_t term);
 bool read_points_ask(struct read_points *r, uint64_t now_us, uint64_t retry_us, uint64_t *number);
 /* Whether a question waits for an answer, and so must be repeated. */
 bool read_points_waits(const struct read_points *r);
-/* An answer of the leader of this term. Answers to other questions and from other terms are dropped. */
-void read_points_answer(struct read_points *r, uint64_t term, uint64_t number, uint64_t index, int64_t revision);
+/* An answer of the leader of this term. Answers to other questions and from other terms are dropped; the result
+ * is then false. */
+bool read_points_answer(struct read_points *r, uint64_t term, uint64_t number, uint64_t index, int64_t revision);
 /* Take the next batch whose index is committed; false: none. */
 bool read_points_take(struct read_points *r, uint64_t commit_index, struct read_point *out);
 

@@ -26,6 +26,8 @@ void closure_encode(const struct closure *c, struct buffer *out)
     buffer_u64(out, (uint64_t)c->cut);
     buffer_u64(out, c->undone);
     buffer_u64(out, c->undo_to);
+    buffer_u64(out, (uint64_t)c->last_cut);
+    buffer_u64(out, (uint64_t)c->last_opened);
 }
 
 void closure_decode(struct reader *in, struct closure *out)
@@ -41,6 +43,8 @@ void closure_decode(struct reader *in, struct closure *out)
     out->cut = (int64_t)reader_u64(in);
     out->undone = reader_u64(in);
     out->undo_to = reader_u64(in);
+    out->last_cut = (int64_t)reader_u64(in);
+    out->last_opened = (int64_t)reader_u64(in);
 }
 
 void group_state_encode(const struct group_state *s, struct buffer *out)
@@ -67,6 +71,7 @@ void group_state_encode(const struct group_state *s, struct buffer *out)
         buffer_u64(out, o->number);
         buffer_u64(out, (uint64_t)o->revision);
     }
+    buffer_u32(out, (uint32_t)s->ledger.count);
     for (size_t i = 0; i < s->ledger.count; i++) {
         ledger_partner_encode(&s->ledger.partners[i], out);
     }
@@ -99,12 +104,12 @@ enum err group_state_decode(struct view encoded, struct group_state *out)
         ARRAY_RESERVE(out->owed, out->owed_capacity, out->owed_count + 1);
         out->owed[out->owed_count++] = owed;
     }
-    while (in.size > 0 && !in.failed) {
+    for (uint32_t left = reader_u32(&in); left > 0 && !in.failed; left--) {
         struct ledger_partner partner;
         ledger_partner_decode(&in, &partner);
         *ledger_partner_of(&out->ledger, partner.group) = partner;
     }
-    return in.failed || role > TRANSFER_DROPS ? ERR_MALFORMED : OK;
+    return in.failed || in.size > 0 || role > TRANSFER_DROPS ? ERR_MALFORMED : OK;
 }
 
 void recovery_step_encode(const struct recovery_step *s, struct buffer *out)

@@ -3,11 +3,12 @@
  * recovery_cut.c: finds the last revision at which groups agree; see recovery.h.
  *
  * A group's commits ascend in its log, and a survivor has a prefix of that log, perhaps followed by entries of a
- * deposed leader. So a forced group F and a partner P can disagree in two ways:
+ * deposed leader. So a forced group F and a partner P can disagree in three ways:
  *
  *  1. F is behind: P has a commit with F above F's horizon.
  *  2. F is ahead: a deposed leader of F has appended a DECIDE that was never committed, so P has aborted. The force
  *     commits it after all. This concerns only changes that F did not know to be committed.
+ *  3. F has missed an earlier recovery, in which both went back.
  *
  * Going back removes whole revisions. A group that loses its part of a commit therefore takes its partners with it.
  */
@@ -85,6 +86,25 @@ static int64_t agreed_until(const struct group_state *forced, int64_t horizon, c
         int64_t shared = ledger_partner_last(theirs) < ledger_partner_last(ours) ? ledger_partner_last(theirs) : 0;
         until = MIN(ledger_partner_free_until(ours, MAX(forced->closure.certain, shared)), until);
     }
+    const struct closure *past = &other->closure;
+    bool has_missed_cut = horizon < past->last_opened && forced->closure.last_cut != past->last_cut &&
+                          ledger_partner_newest(ours) > past->last_cut;
+    return has_missed_cut ? MIN(past->last_cut, until) : until;
+}
+
+/* A backup has no ledger that would tell where its keys have been since. They may have been in any group that has
+ * ended, or have come from any that has given keys away. */
+static int64_t agreed_despite_moves(const struct search *s, int64_t backup_revision, const struct group_state *other)
+{
+    int64_t until = INT64_MAX;
+    for (const struct ledger_partner *p = other->ledger.partners; p < other->ledger.partners + other->ledger.count;
+         p++) {
+        const struct group_state *partner = state_of(s, p->group);
+        if (partner == NULL || partner->serves_none) {
+            bool has_moved = p->moved_revision > backup_revision;
+            until = MIN(has_moved ? backup_revision : ledger_partner_free_until(p, backup_revision), until);
+        }
+    }
     return until;
 }
 
@@ -104,15 +124,19 @@ static void compare_with_others(struct search *s, const struct group_state *forc
         if (other == forced) {
             continue;
         }
+        if (forced->is_from_backup) {
+            disagree(s, forced, other, agreed_despite_moves(s, horizon, other));
+        }
         if (!other->is_from_backup) {
             disagree(s, forced, other, agreed_until(forced, horizon, other));
             continue;
         }
-        /* A backup has no ledger. It may have commits that the forced group lacks, and the reverse. */
+        /* A backup has no ledger. A survivor lacks none of its changes (struct recovery_request), but another backup
+         * may. Either may have commits that this one lacks. */
         const struct ledger_partner *ours = ledger_find(&forced->ledger, other->group);
         bool is_known = !forced->closure.lacks_ledger;
         if (horizon < other->revision) {
-            disagree(s, forced, other, horizon);
+            disagree(s, forced, other, forced->is_from_backup ? horizon : INT64_MAX);
         } else if (!is_known || (ours != NULL && ledger_partner_newest(ours) > other->revision)) {
             disagree(s, forced, other, horizon > other->revision ? other->revision : INT64_MAX);
         }
@@ -141,9 +165,18 @@ struct recovery_cut recovery_find_cut(struct group_state *states, size_t count)
     for (size_t i = 0; i < count; i++) {
         finish_if_owed(&s, &states[i]);
     }
+    bool has_forced = false;
     for (size_t i = 0; i < count; i++) {
         if (states[i].closure.is_forced && !states[i].serves_none) {
+            has_forced = true;
             compare_with_others(&s, &states[i]);
+        }
+    }
+    /* A survivor may have missed the cut to which an interrupted attempt has taken its partners back. Without forced
+     * groups, all that must go back know it already, and some may even be open again. */
+    for (size_t i = 0; has_forced && i < count; i++) {
+        if (states[i].closure.cut != 0) {
+            disagree(&s, &states[i], &states[i], states[i].closure.cut);
         }
     }
     while (spread(&s)) {

@@ -661,7 +661,7 @@ void membership_bootstrap(struct raft *r, const struct configuration *c)
 
 uint64_t raft_term_at(const struct raft *r, uint64_t index)
 {
-    bool there = index > r->log.trimmed_index && index <= r->log.last_index;
+    bool there = index >= r->log.trimmed_index && index <= r->log.last_index;
     return there ? raft_log_term_at(&r->log, index) : 0;
 }
 

@@ -31,6 +31,7 @@ static const char *const rule_texts[] = {
     [RULE_REMOVED_FOR_GOOD] = "the id of a removed member does not return",
     [RULE_LOST_ID_UNUSED] = "no node uses the id of a member whose disk was lost",
     [RULE_TABLE_BEHIND_LOG] = "kv.db is never ahead of raft.db",
+    [RULE_BEST_SURVIVOR] = "a recovery keeps every committed entry that a survivor has",
 };
 
 void checks_fail(struct checks *c, size_t node, enum checks_rule rule, const char *format, ...)
@@ -252,6 +253,9 @@ void checks_node_started(struct checks *c, size_t node, const struct node_stores
 {
     struct checks_node *n = &c->nodes[node];
     const struct log_recovered *found = &stores->recovered;
+    if (n->is_exiled) {
+        return;
+    }
     if (n->member_id != 0 && n->member_id != stores->identity.member_id && n->durable_sequence > 0) {
         checks_fail(c, node, RULE_LOST_ID_UNUSED, "starts with another id than before");
     }
@@ -306,6 +310,9 @@ void checks_node_begins(struct checks *c, size_t node, const struct entry *first
     struct checks_node *n = &c->nodes[node];
     char why[MODEL_TEXT_MAX];
     bool is_new = false;
+    if (n->is_exiled) {
+        return;
+    }
     if (!model_committed(&c->model, first, &is_new, why)) {
         checks_fail(c, node, RULE_STATE_MACHINE_SAFETY, "the group begins differently: %s", why);
         return;
@@ -341,6 +348,35 @@ void checks_wiped(struct checks *c, size_t node, uint64_t now_us)
     mem_free(n->durable.terms);
     mem_free(n->configs.indexes);
     *n = (struct checks_node){0};
+}
+
+static size_t committed_in(const struct model *m, const struct checks_log *log)
+{
+    size_t count = 0;
+    while (count < m->count && term_at(log, count + 1) == m->entries[count].term) {
+        count++;
+    }
+    return count;
+}
+
+void checks_forced(struct checks *c, size_t node)
+{
+    struct model *m = &c->model;
+    size_t kept = committed_in(m, &c->nodes[node].told);
+    for (size_t i = 0; i < c->node_count; i++) {
+        const struct checks_node *other = &c->nodes[i];
+        bool may_know = other->running && other->force.count > 0; /* a log without members is of no use */
+        if (may_know && committed_in(m, &other->durable) > kept && other->seen.commit_index > kept) {
+            checks_fail(c, node, RULE_BEST_SURVIVOR, "goes on after entry %zu, but n%zu has more", kept, i + 1);
+        }
+    }
+    while (m->count > kept) {
+        mem_free(m->entries[--m->count].answer);
+    }
+    c->commit_greatest = MIN(c->commit_greatest, kept);
+    map_free(&c->hashes);
+    map_free(&c->removed);
+    c->hashes = c->removed = (struct map){0};
 }
 
 void checks_goes_back(struct checks *c, size_t node)
@@ -583,6 +619,9 @@ static void on_peer_send(struct checks *c, size_t node, const struct raft_messag
 
 void checks_sent(struct checks *c, size_t node, const struct msg *m)
 {
+    if (c->nodes[node].is_exiled) {
+        return;
+    }
     switch (m->kind) {
     case LOG_PERSIST:
         on_persist(c, node, &((const struct log_persist *)m)->persist);
@@ -633,6 +672,9 @@ void checks_raft_ran(struct checks *c, size_t node, const struct raft *core)
 {
     struct checks_node *n = &c->nodes[node];
     struct raft_status s;
+    if (n->is_exiled) {
+        return;
+    }
     raft_status(core, &s);
     checks_members_ran(c, node, core, &s);
     check_leaders_hold(c, node, s.current_term);
@@ -693,6 +735,9 @@ void checks_state(struct checks *c, size_t node, const struct kv *kv)
 void checks_hash(struct checks *c, size_t node, uint64_t applied_index, uint64_t hash)
 {
     uint64_t *known = map_get(&c->hashes, applied_index, 0);
+    if (c->nodes[node].is_exiled) {
+        return;
+    }
     if (known == NULL) {
         map_put(&c->hashes, applied_index, 0, hash);
     } else if (*known != hash) {

@@ -59,6 +59,8 @@ enum checks_rule {
     RULE_LOST_ID_UNUSED = 20,
     /* An entry is written to kv.db only when this node's raft.db has it. Trap 70 */
     RULE_TABLE_BEHIND_LOG = 21,
+    /* After a quorum loss, the group goes on from a replica that has every committed entry of the other survivors. */
+    RULE_BEST_SURVIVOR = 22,
 };
 
 /* A write that was handed to the log actor and that it has not reported durable. */
@@ -81,6 +83,7 @@ struct checks_log {
 
 struct checks_node {
     bool running;
+    bool is_exiled;     /* a recovery has gone on without it, so no rule holds for it until it is wiped */
     bool start_refused; /* since it ran last */
     bool excused;       /* the simulator damaged its disk, or failed a sync, since the log was last known to be whole */
     bool went_back;     /* its disk was replaced by an older copy, and the node has not started since */
@@ -156,6 +159,8 @@ void checks_node_down(struct checks *c, size_t node);
 void checks_wiped(struct checks *c, size_t node, uint64_t now_us);
 /* The node's disk has lost its votes and acknowledgements. It will start as another member, with some of its files. */
 void checks_forgets(struct checks *c, size_t node, uint64_t now_us);
+/* A recovery makes the node's replica the only voter. The committed entries that it lacks are forgotten. */
+void checks_forced(struct checks *c, size_t node);
 /* An older copy replaced the node's disk, and the node does not know that. */
 void checks_goes_back(struct checks *c, size_t node);
 /* The simulator damaged raft.db, or failed a sync of it. From now on the node may call its log damaged. */

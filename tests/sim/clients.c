@@ -384,6 +384,7 @@ static void client_handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_SURVEY:
     case CLIENT_FORWARDED_CALL:
     case CLIENT_RECOVER:
+    case CLIENT_RECOVERY_REQUEST:
     case CLIENT_COMPACTED:
         break;
     case CLIENT_GROUPS:

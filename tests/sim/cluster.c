@@ -100,7 +100,10 @@ static void on_sent(void *context, struct actor *to, const struct msg *m)
     }
     checks_sent(groups_checks_of(c, m), node, m);
     groups_sent(c, node, m);
-    whole_sent(c, m);
+    if (!c->checks.nodes[node].is_exiled) {
+        whole_sent(c, m);
+        whole_recovery_sent(c, node, m);
+    }
     damage_sent(c, to, m);
     liveness_sent(c, node, m);
     if (c->scenario_state.sent != NULL) {

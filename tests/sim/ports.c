@@ -488,6 +488,9 @@ struct port_facts port_facts(const struct port *port)
     facts.partitioned = a != NULL && a->routes.partitioned;
     facts.leaderless_us = a != NULL && a->state.leader_id == 0 ? a->now_us - port->leaderless_since_us : 0;
     facts.rights_revision = a != NULL && a->auth != NULL ? a->auth->revision : 0;
+    if (facts.cluster->whole->recovery != NULL) { /* it makes the revision jump, but those runs have no users */
+        facts.rights_revision = MIN(facts.rights_revision, 1);
+    }
     return facts;
 }
 

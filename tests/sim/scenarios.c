@@ -36,6 +36,7 @@ static const struct {
     {scenarios_clones, &scenarios_clones_count},
     {scenarios_catch_up, &scenarios_catch_up_count},
     {scenarios_cold, &scenarios_cold_count},
+    {scenarios_disasters, &scenarios_disasters_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

@@ -24,6 +24,7 @@
  *     scenarios_costs.c    the round trips and syncs of each kind of call
  *     scenarios_damage.c   damaged tables, and entries that one member applies wrongly
  *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
+ *     scenarios_disasters.c  groups that lose their quorum for good, and their recovery
  *     scenarios_clones.c   cloned and resumed machines, trap 42
  *     scenarios_catch_up.c snapshots under continuous writes, traps 46, 48, 60
  */
@@ -65,6 +66,8 @@ extern const struct scenario scenarios_limits[];
 extern const size_t scenarios_limits_count;
 extern const struct scenario scenarios_load[];
 extern const size_t scenarios_load_count;
+extern const struct scenario scenarios_disasters[];
+extern const size_t scenarios_disasters_count;
 extern const struct scenario scenarios_cold[];
 extern const size_t scenarios_cold_count;
 extern const struct scenario scenarios_repeats[];

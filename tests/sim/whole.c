@@ -157,6 +157,7 @@ void whole_free(struct cluster *c)
         mem_free(w->watches[i].events);
     }
     ports_free(c);
+    whole_recovery_free(w);
     rights_history_free(&w->rights);
     mem_free(w->streams);
     mem_free(w->watches);
@@ -183,7 +184,7 @@ static bool find_key(const struct whole *w, const struct kv_history *from, struc
     return place != NULL;
 }
 
-static void take_row(struct cluster *c, const struct kv_history *from)
+static void take_row(struct cluster *c, uint32_t group, const struct kv_history *from)
 {
     struct whole *w = c->whole;
     struct whole_row row = {.change = from->change,
@@ -197,6 +198,7 @@ static void take_row(struct cluster *c, const struct kv_history *from)
         return;
     }
     const uint64_t *place = map_get(&w->places, row.change, 0);
+    whole_recovery_row(w, group, place != NULL ? &w->rows[*place] : &row, place == NULL);
     if (place == NULL) {
         map_put(&w->places, row.change, 0, w->row_count);
         ARRAY_RESERVE(w->rows, w->row_capacity, w->row_count + 1);
@@ -213,18 +215,18 @@ static void take_row(struct cluster *c, const struct kv_history *from)
     }
 }
 
-static void take_batch(struct cluster *c, const struct kv_batch *batch)
+static void take_batch(struct cluster *c, uint32_t group, const struct kv_batch *batch)
 {
     struct kv_batch_cursor at;
     struct kv_history row;
     for (kv_batch_history_start(batch, &at); kv_batch_history_next(&at, &row);) {
-        take_row(c, &row);
+        take_row(c, group, &row);
     }
     for (const struct kv_deleted_keys *d = batch->deleted; d != NULL; d = d->next) {
         for (size_t i = 0; i < d->count; i++) {
             row = (struct kv_history){
                 .change = d->first_change + i, .previous_change = d->previous_changes[i], .deleted = true};
-            take_row(c, &row);
+            take_row(c, group, &row);
         }
     }
 }
@@ -233,7 +235,7 @@ void whole_sent(struct cluster *c, const struct msg *m)
 {
     struct whole *w = c->whole;
     if (w != NULL && m->kind == FLUSH_BATCH) {
-        take_batch(c, ((const struct flush_batch *)m)->batch);
+        take_batch(c, ((const struct flush_batch *)m)->group, ((const struct flush_batch *)m)->batch);
     } else if (w != NULL && m->kind == CLIENT_REPLY) {
         const struct client_reply *reply = (const struct client_reply *)m;
         w->figures.stale += reply->error == OK && reply->result != NULL && reply->result->error == ERR_MOVED &&

@@ -11,6 +11,7 @@
  *   whole_counters.c  additions with an idempotency key, also with a TTL
  *   whole_health.c    asks /health
  *   whole_steady.c    how long calls and events take while a node is sick
+ *   whole_recovery.c  an operator who recovers from a quorum loss, and the rows that this loses
  *   whole_judge.c     compares all answers with the rows
  *
  * Rules
@@ -32,6 +33,10 @@
  *     watchers up.
  * 14. While a scenario measures, no call fails, and watchers whose clients read lack no acknowledged put for long.
  * 15. An addition that is repeated is carried out once, and gets its first answer. A counter lives for its TTL.
+ * 16. A recovery loses or undoes only the writes that its plan names. Each transaction stays whole, or goes as a whole.
+ * 17. A watcher that has had an event which a recovery loses or undoes does not go on.
+ *
+ * Rules 1 and 2 hold across a recovery, so no revision is reused, and no lost node serves as a second store.
  */
 #ifndef HOLDFAST_SIM_WHOLE_H
 #define HOLDFAST_SIM_WHOLE_H
@@ -69,7 +74,18 @@ struct whole_row {
     int64_t version, lease;
     uint32_t key;
     uint64_t seen_us;
+    /* The rest is for recoveries. 0 means that it does not apply. */
+    int64_t lost_after;  /* only lost replicas had it, so reads at later revisions do not see it */
+    uint32_t lost_in;    /* the group that would write it again if it were to survive after all */
+    int64_t found_after; /* only the survivor had it, uncommitted, so only reads at later revisions see it */
+    int64_t undone_by;   /* its group has gone back to an earlier revision, and was closed for that at this one */
+    bool is_undoing;     /* it gives the key its earlier value again */
 };
+
+static inline bool whole_row_is_kept(const struct whole_row *row)
+{
+    return row->lost_after == 0 && row->undone_by == 0;
+}
 
 /* Its value, and the id of the lease that it grants, is its place in the list plus 1. */
 struct whole_op {
@@ -119,6 +135,7 @@ struct whole_watch {
 };
 
 struct whole_stream;
+struct whole_recovery;
 
 struct whole_figures {
     uint64_t splits, merges;
@@ -187,6 +204,7 @@ struct whole {
     struct whole_steady steady;
     struct whole_slot slots[CLUSTER_NODES_MAX][CLUSTER_CLIENTS + 1]; /* the last one is for whole_ask */
     struct whole_stream *streams;
+    struct whole_recovery *recovery; /* NULL: no quorum is lost in this run */
     struct rights_history rights;
     uint64_t rights_at_start[CLUSTER_NODES_MAX];
     struct {
@@ -268,6 +286,29 @@ void whole_add(struct whole_slot *slot, const struct whole_op *op);
 void whole_added(struct whole_op *op, struct view answer);
 /* The rows must be sorted. */
 void whole_judge_counters(struct cluster *c);
+
+/* ---- whole_recovery.c -------------------------------------------------------------------------------- */
+
+struct whole_plan {
+    bool is_refused, is_needed, needs_backup;
+    int64_t cut;
+};
+
+/*
+ * The operator asks any running member for a plan, until it gives up only lost nodes.
+ *
+ * lost             bit i is machine i
+ * backup_revision  up to which the operator has an archive of all rows; 0: there is none
+ */
+struct whole_plan whole_recovery_plan(struct cluster *c, unsigned lost, int64_t backup_revision);
+/* Carries the last plan out, and loads the partitions that need it. `meanwhile` is called about every 100 ms. */
+void whole_recovery_force(struct cluster *c, void (*meanwhile)(struct cluster *c));
+void whole_recovery_sent(struct cluster *c, size_t node, const struct msg *m);
+/* A replica of the group has written the row, for the first time if is_new. */
+void whole_recovery_row(struct whole *w, uint32_t group, struct whole_row *row, bool is_new);
+/* Finds the undone rows, and checks rule 17. The rows must be sorted. */
+void whole_judge_recoveries(struct cluster *c);
+void whole_recovery_free(struct whole *w);
 
 /* ---- whole_steady.c ---------------------------------------------------------------------------------- */
 

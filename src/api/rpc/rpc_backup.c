@@ -22,6 +22,7 @@ enum err rpc_get_times_decode(struct view in, struct query *out)
         .revision = request->after_revision,
         .limit = request->limit == 0 || request->limit > RPC_TIME_MARKS_MAX ? RPC_TIME_MARKS_MAX : request->limit,
         .at_ms = request->at_ms,
+        .serializable = request->serializable,
     };
     rpc_unpacked_free(request);
     return OK;

@@ -243,7 +243,7 @@ enum err rpc_load_partition_decode(struct view in, const struct partition_map *m
                                  .through = m->through,
                                  .last = m->last,
                                  .rows = view_of(m->rows.data, m->rows.len)};
-    if (p == NULL || p->awaited_revision == 0 || p->awaited_revision != m->revision) {
+    if (p == NULL || p->awaited_revision == 0 || p->awaited_revision != m->revision || p->replaced_group != 0) {
         error = ERR_NOT_FOUND;
     } else if (change_revision(m->through) > m->revision || !rows_are_live(step.rows)) {
         error = ERR_MALFORMED;

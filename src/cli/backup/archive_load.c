@@ -223,6 +223,30 @@ enum err archive_source_open(const struct cli_arguments *arguments, uint64_t clu
     return OK;
 }
 
+enum err archive_source_scan(struct archive_source *source, extract_change_fn *visit, void *context, int64_t *revision,
+                             int64_t *full_revision, struct problem *problem)
+{
+    const struct extract_order order = {.settings = &source->config.backup,
+                                        .bucket = source->bucket,
+                                        .catalog = &source->cluster->catalog,
+                                        .divert = visit,
+                                        .divert_context = context};
+    struct extracted file = {0};
+    enum err error = extract(&order, &file, problem);
+    if (error == OK) {
+        *revision = file.point.revision;
+        *full_revision = listed_base(catalog_newest(order.catalog))->file.until.revision;
+    }
+    extracted_free(&file);
+    return error;
+}
+
+bool archive_source_has(const struct archive_source *source, int64_t revision)
+{
+    struct problem ignored;
+    return catalog_find(&source->cluster->catalog, (struct target){.revision = revision}, &ignored) != NULL;
+}
+
 /* Whether a partition before this one awaits the same revision, so that its load has included this one. */
 static bool is_loaded_before(const struct partition_map *map, const struct partition *p)
 {

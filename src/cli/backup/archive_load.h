@@ -28,6 +28,16 @@ struct archive_source;
 MUST_USE enum err archive_source_open(const struct cli_arguments *arguments, uint64_t cluster_id,
                                       struct archive_source **out, struct point *newest, struct problem *problem);
 /*
+ * Reads the newest restorable point, and gives its puts and deletions to `visit`. Errors are those of extract.
+ *
+ * revision       of that point
+ * full_revision  of the full copy with which the records begin
+ */
+MUST_USE enum err archive_source_scan(struct archive_source *source, extract_change_fn *visit, void *context,
+                                      int64_t *revision, int64_t *full_revision, struct problem *problem);
+/* Whether files exist that lead to this revision. */
+bool archive_source_has(const struct archive_source *source, int64_t revision);
+/*
  * Loads every awaiting partition of the running cluster as of its `awaited_revision`, and returns once they serve. Only
  * their keys change: users and leases stay, a key whose lease has ended expires at once, and watchers get `compacted`.
  * After an error or interruption, another call resumes. Errors are those of extract and load_run.

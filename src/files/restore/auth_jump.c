@@ -6,7 +6,6 @@
 #include "kv.h"
 #include "partition.h"
 
-#define SKIP        UINT64_C(1000000)   /* if the clock is behind */
 #define BLOCK_BYTES (UINT64_C(4) << 20) /* of entries that are read, and of changes that are written, at once */
 #define TRIM_ROWS   4096                /* in one transaction */
 
@@ -31,12 +30,8 @@ enum err auth_jump_add(struct kv_reader *reader, const struct kv_meta *meta, uin
             error = auth_rows_load(auth, name, value);
         }
     }
-    uint64_t revision = now_ms > MAX(auth->revision, SKIP) ? now_ms : auth->revision + SKIP;
-    if (error == OK && revision > INT64_MAX) {
+    if (error == OK && !auth_rows_jump(auth, now_ms, &(struct auth_writer){.write = add_row, .context = batch})) {
         error = ERR_CORRUPT;
-    }
-    if (error == OK) {
-        auth_rows_raise_revision(auth, revision, &(struct auth_writer){.write = add_row, .context = batch});
     }
     buffer_free(&rows);
     auth_free(&auth);

@@ -259,9 +259,8 @@ enum err recover_look(const char *data_dir, const char *cluster, const char *nod
      * from them could show half of a transaction. */
     if (r->has_other_groups) {
         problem_set(problem,
-                    "%s belongs to a cluster with several Raft groups, which cannot be recovered in place; restart "
-                    "enough voters to restore quorum, or make a backup with holdfastctl snapshot salvage and restore "
-                    "it with holdfastctl snapshot restore",
+                    "%s belongs to a partitioned cluster, which is recovered while it runs; start all surviving nodes, "
+                    "and rerun the command",
                     data_dir);
         error = ERR_UNIMPLEMENTED;
         goto out;

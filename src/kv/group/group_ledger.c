@@ -39,6 +39,13 @@ void group_ledger_commit(struct kv *kv, uint32_t partner, int64_t revision)
     }
 }
 
+void group_ledger_move(struct kv *kv, int64_t revision)
+{
+    if (kv->feature_level >= FEATURE_LEVEL_0_6) {
+        record(kv, LEDGER_OTHER_SIDE, 0, revision);
+    }
+}
+
 void group_ledger_inherit(struct kv *kv, const struct group_state *source)
 {
     record(kv, source->group, 0, source->revision);

@@ -15,5 +15,7 @@ void group_ledger_commit(struct kv *kv, uint32_t partner, int64_t revision);
 void group_ledger_inherit(struct kv *kv, const struct group_state *source);
 /* Adds all partners to *out. */
 void group_ledger_read(const struct kv *kv, struct ledger *out);
+/* Records that rows up to this revision have moved to or from another group. */
+void group_ledger_move(struct kv *kv, int64_t revision);
 
 #endif

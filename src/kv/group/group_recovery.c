@@ -7,6 +7,7 @@
 #include "group_ledger.h"
 #include "kv/history.h"
 #include "kv/lease/lease.h"
+#include "kv/users.h"
 #include "kv/write/large_delete.h"
 #include "kv/write/write.h"
 
@@ -214,23 +215,29 @@ static enum err end_leases(struct kv *kv, const struct recovery_step *s, struct 
 
 /* ---- steps ------------------------------------------------------------------------------------------- */
 
-static void force(struct kv *kv, const struct recovery_step *s)
+static enum err force(struct kv *kv, const struct recovery_step *s)
 {
-    struct group_state state = {.revision = kv->revision, .has_ledger = !s->flag, .closure = kv->closure};
+    struct group_state state = {.revision = group_transfer_horizon(kv), .has_ledger = !s->flag, .closure = kv->closure};
     group_state_force(&state, s->revision);
     kv->closure = state.closure;
+    struct reader clock = {.data = s->data.data, .size = s->data.size};
+    return clock.size > 0 ? users_jump(kv, reader_u64(&clock)) : OK;
 }
 
 static void open_group(struct kv *kv)
 {
     const struct closure before = kv->closure;
     ASSERT(before.undone >= before.undo_to);
-    kv->closure = (struct closure){.recovery_id = before.recovery_id + 1, .fence = before.fence};
     if (before.lost_writes && !kv->ranges.none) {
         kv->revision = kv->compact_revision = ++kv->present;
-        hide_events_before(kv, kv->revision);
+        /* A read as of the revision before may already give a watcher that watermark, which must not spare it. */
+        hide_events_before(kv, kv->revision + 1);
         times_trim(kv);
     }
+    kv->closure = (struct closure){.recovery_id = before.recovery_id + 1,
+                                   .fence = before.fence,
+                                   .last_cut = before.cut != 0 ? before.cut : before.last_cut,
+                                   .last_opened = before.cut != 0 ? kv->revision : before.last_opened};
 }
 
 static enum err inherit(struct kv *kv, struct view encoded)
@@ -293,7 +300,7 @@ enum err group_recovery_apply(struct kv *kv, const struct command *c, struct res
     kv->closure.recovery_id = MAX((uint64_t)c->number, kv->closure.recovery_id);
     switch (s.kind) {
     case RECOVERY_FORCED:
-        force(kv, &s);
+        error = force(kv, &s);
         break;
     case RECOVERY_FIT:
         kv->closure.fence = kv->present + 1;

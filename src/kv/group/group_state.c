@@ -25,7 +25,7 @@ void kv_group_state(const struct kv *kv, uint32_t group, struct group_state *out
     const struct kv_served served = kv_served(kv);
     ASSERT(kv->load_error == OK);
     *out = (struct group_state){.group = group,
-                                .revision = kv->revision,
+                                .revision = group_transfer_horizon(kv),
                                 .compact_revision = kv->compact_revision,
                                 .has_ledger = kv->feature_level >= FEATURE_LEVEL_0_6,
                                 .serves_none = served.none,
@@ -46,6 +46,14 @@ void kv_group_state(const struct kv *kv, uint32_t group, struct group_state *out
     group_ledger_read(kv, &out->ledger);
 }
 
+/* Steps of a transfer or a recovery may read from kv.db what earlier ones have written. */
+static bool needs_flush_before(const struct kv *trial, const struct entry *e)
+{
+    struct command c;
+    return kv_awaits_flush(trial) && e->type == ENTRY_COMMAND && command_decode(command_innermost(e->data), &c) == OK &&
+           (c.op == COMMAND_TRANSFER || c.op == COMMAND_RECOVERY);
+}
+
 /* A second state machine applies the entries. It shares the reader, and none of its batches is ever sealed. */
 enum err kv_group_state_after(struct kv *kv, uint32_t group, const struct entries *tail, struct group_state *out)
 {
@@ -61,7 +69,7 @@ enum err kv_group_state_after(struct kv *kv, uint32_t group, const struct entrie
     struct kv_reader *reader = kv->reader;
     struct kv *trial = kv_create(&reader, meta, &kv->limits);
     enum err error = trial->load_error;
-    for (size_t i = 0; error == OK && i < tail->count; i++) {
+    for (size_t i = 0; error == OK && i < tail->count && !needs_flush_before(trial, &tail->items[i]); i++) {
         struct result *none = NULL;
         error = kv_apply(trial, &tail->items[i], 0, false, &none);
     }

@@ -3,6 +3,7 @@
 #include "group_transfer.h"
 
 #include "group_lease.h"
+#include "group_ledger.h"
 #include "kv/digest.h"
 #include "kv/write/large_delete.h"
 
@@ -147,6 +148,7 @@ static enum err import_rows(struct kv *kv, const struct transfer_step *s)
     if (s->last) {
         t->role = TRANSFER_HAS_ALL;
         kv->awaited_number = kv->next_number;
+        group_ledger_move(kv, change_revision(t->imported));
     }
     return OK;
 }
@@ -165,6 +167,7 @@ static enum err give(struct kv *kv, const struct transfer_step *s)
     }
     ranges_set(kv, &next);
     group_lease_give(kv);
+    group_ledger_move(kv, kv->revision);
     t->role = TRANSFER_GAVE;
     t->given_revision = kv->revision = ++kv->present;
     kv->hurried_number = kv->next_number;
@@ -289,6 +292,12 @@ bool group_transfer_holds_rows(const struct kv *kv)
     return kv->transfer.role == TRANSFER_HAS_ALL || kv->transfer.role == TRANSFER_GAVE;
 }
 
+int64_t group_transfer_horizon(const struct kv *kv)
+{
+    bool has_imported = kv->transfer.role == TRANSFER_HAS_ALL;
+    return has_imported ? MAX(change_revision(kv->transfer.imported), kv->revision) : kv->revision;
+}
+
 static bool covers(struct view from, struct view to, struct view inner_from, struct view inner_to)
 {
     return partition_bounds_cover(from, to, inner_from, inner_to.size > 0 ? inner_to : view_of("", 1));
@@ -313,12 +322,16 @@ enum err group_transfer_fit(struct kv *kv, const struct recovery_step *wanted, u
 {
     struct transfer_state *t = &kv->transfer;
     const struct kv_served have = kv_served(kv);
-    const struct transfer_step step = {.map_version = map_version};
+    const struct transfer_step step = {.map_version = map_version, .compact_revision = wanted->revision};
     bool lacks_keys = !wanted->flag && (have.none || !covers(have.from, have.to, wanted->from, wanted->to));
     bool has_surplus = !have.none && (wanted->flag || !covers(wanted->from, wanted->to, have.from, have.to));
     bool may_change = have.map_version < map_version;
     enum err error = OK;
-    t->id = MAX(map_version, t->id); /* late steps of the interrupted transfer are refused */
+    if (t->id > map_version) { /* group 0 has lost versions of its map, and the next transfer needs a higher id */
+        *refusal = ERR_ABORTED;
+        return OK;
+    }
+    t->id = map_version; /* late steps of the interrupted transfer are refused */
     if (t->role == TRANSFER_OFFERS || t->role == TRANSFER_ADOPTED) {
         finish(kv);
     }

@@ -26,6 +26,8 @@ MUST_USE enum err group_transfer_fit(struct kv *kv, const struct recovery_step *
                                      enum err *refusal);
 /* Whether the group has all rows of the keys of its transfer, but does not serve them. */
 bool group_transfer_holds_rows(const struct kv *kv);
+/* The revision up to which the group has every change, also of those keys. */
+int64_t group_transfer_horizon(const struct kv *kv);
 /* If a transfer is under way, notes the compaction for its end and returns true. False: the caller compacts now. */
 bool group_transfer_defers(struct kv *kv, int64_t compact_revision);
 /* The revision of the newest compaction, which may still wait. */

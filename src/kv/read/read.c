@@ -201,7 +201,8 @@ struct result *kv_read_finish(struct kv_read **read)
 /* Whether the answer would show keys, or promise that they do not change up to some revision. */
 static bool needs_keys(const struct query *q)
 {
-    return q->kind == QUERY_RANGE || q->kind == QUERY_TXN || (q->kind == QUERY_REVISION && !q->serializable);
+    bool is_watermark = q->kind == QUERY_REVISION && !q->serializable && !q->ignores_prepared;
+    return q->kind == QUERY_RANGE || q->kind == QUERY_TXN || is_watermark;
 }
 
 /* False: refused, or answered at once. */

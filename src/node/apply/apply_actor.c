@@ -28,6 +28,7 @@
 #include "node/pool_share.h"
 #include "silent_coordinator.h"
 #include "refused_writes.h"
+#include "replica_survey.h"
 #include "watch_sender.h"
 
 #include <stdio.h>
@@ -445,7 +446,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
                 apply_fail(a->kv, a->links, error, "apply");
             }
             if (kv_auth(a->kv)->changes != auth_before) {
-                auth_report_change(e, a->links);
+                auth_report_change(a->kv, e, a->links);
             }
             if (ours) {
                 tell_times(a); /* before the reply, so that the client's next call sees its report about backups */
@@ -777,6 +778,17 @@ static void on_fetched(struct apply_actor *a, const struct fetch_job *job, uint6
     reads_wake(&a->reads, a->kv, now_us);
 }
 
+static void on_survey(struct apply_actor *a, struct recovery_call *m)
+{
+    bool is_flushed = a->flushed_index == kv_applied_index(a->kv) && !kv_has_work(a->kv);
+    if (a->installing) {
+        recovery_call_answer(a->links, m, REPORT_UNSURE);
+        return;
+    }
+    a->is_flush_behind = a->is_flush_behind || (m->tail != NULL && !is_flushed);
+    replica_survey_answer(a->kv, a->links, m, is_flushed);
+}
+
 static void on_reload(struct apply_actor *a, const struct config *config)
 {
     auto_compact_set(&a->auto_compact, config->compaction.keep_s, config->compaction.keep_revisions);
@@ -818,6 +830,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         return;
     case APPLY_SNAPSHOT_CANCEL:
         cancel_snapshot(a, (struct snapshot_ack *)m);
+        return;
+    case APPLY_RECOVERY_ORDER:
+        on_survey(a, (struct recovery_call *)m);
         return;
     case APPLY_COMPACTED:
         take_compacted(a, ((const struct apply_compacted *)m)->revision);

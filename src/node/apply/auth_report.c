@@ -16,11 +16,15 @@ void auth_report_all(const struct kv *kv, const struct node_actors *links)
     }
 }
 
-void auth_report_change(const struct entry *e, const struct node_actors *links)
+void auth_report_change(const struct kv *kv, const struct entry *e, const struct node_actors *links)
 {
     struct command command;
     enum err error = command_decode(command_innermost(e->data), &command);
-    ASSERT(error == OK && command.op == COMMAND_AUTH);
+    ASSERT(error == OK && (command.op == COMMAND_AUTH || command.op == COMMAND_RECOVERY));
+    if (command.op == COMMAND_RECOVERY) {
+        auth_report_all(kv, links);
+        return;
+    }
     for (size_t i = 0; i < links->checking_count; i++) {
         struct client_auth *m = MSG_NEW(struct client_auth, CLIENT_AUTH, release_client_auth);
         m->change = bytes_copy(command.second);

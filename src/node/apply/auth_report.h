@@ -9,6 +9,6 @@
 /* Sends all users and roles. Call it at the start, and after a snapshot was installed. */
 void auth_report_all(const struct kv *kv, const struct node_actors *links);
 /* Sends the change that this entry has made to the users or roles. Call it before any later answer or event is sent. */
-void auth_report_change(const struct entry *e, const struct node_actors *links);
+void auth_report_change(const struct kv *kv, const struct entry *e, const struct node_actors *links);
 
 #endif

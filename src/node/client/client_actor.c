@@ -309,6 +309,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         watches_take(a, (struct client_watch *)m);
         break;
     case CLIENT_RECOVER: /* only the multi actor gets these */
+    case CLIENT_RECOVERY_REQUEST:
     case CLIENT_COMPACTED:
         break;
     }

@@ -55,6 +55,10 @@ static void take_received(struct cluster_duties *d, const struct raft_message *m
     if (message->type == RAFT_CLOCK) { /* a node that joins needs the clock as soon as it serves clients */
         duty_clocks_received(d, message);
     }
+    if (message->type == RAFT_RELAY && message->offset == RELAY_OFFSET_RECOVERY) {
+        duty_recovery_received(d, message);
+        return;
+    }
     if (raft_actor_is_blank(d->replica.actor)) {
         return;
     }
@@ -189,6 +193,9 @@ void duties_handle(struct cluster_duties *d, struct msg *m, uint64_t now_us)
     case RAFT_FORWARDED_CALL:
         duty_calls_send(d, (struct forwarded_call *)m);
         return;
+    case RAFT_RECOVERY_CALL:
+        duty_recovery_send(d, (struct recovery_call *)m);
+        return;
     case RAFT_DURABLE: {
         uint64_t sequence = ((const struct raft_durable *)m)->sequence;
         duty_sickness_written(d, ((const struct raft_durable *)m)->write_us);
@@ -249,6 +256,7 @@ void duties_handle(struct cluster_duties *d, struct msg *m, uint64_t now_us)
     case RAFT_CONFIRM:
         duty_sequencer_confirm(d, ((const struct raft_confirm *)m)->group, ((const struct raft_confirm *)m)->number);
         break;
+    case RAFT_RECOVERY_ORDER:
     case RAFT_CONFIRMED:
     case RAFT_NODE_VIEW:
     case RAFT_STANDINGS:

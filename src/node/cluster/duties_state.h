@@ -21,6 +21,7 @@
  *   duty_times.c      gives revisions a time of day
  *   duty_backups.c    the ages of backups, and the service beside this node
  *   duty_calls.c      carries the calls of operators to other members
+ *   duty_recovery.c   carries the orders of a recovery from a quorum loss
  *   duty_status.c     tells the rest of the node, and the log, what has changed
  *
  * With partitions:
@@ -376,6 +377,15 @@ void duty_backups_service(const struct cluster_duties *d, struct backup_service 
 void duty_calls_send(struct cluster_duties *d, struct forwarded_call *m);
 /* Handles RAFT_RELAY. The message is borrowed. */
 void duty_calls_received(struct cluster_duties *d, const struct raft_message *message);
+
+/* ---- duty_recovery.c ----------------------------------------------------------------------------------- */
+
+#define RELAY_OFFSET_RECOVERY 1 /* marks its messages among the RAFT_RELAY to group 0 */
+
+/* Handles RAFT_RECOVERY_CALL. The message moves. */
+void duty_recovery_send(struct cluster_duties *d, struct recovery_call *m);
+/* Handles its RAFT_RELAY. The message is borrowed. */
+void duty_recovery_received(struct cluster_duties *d, const struct raft_message *message);
 
 /* ---- duty_reports.c ------------------------------------------------------------------------------------ */
 

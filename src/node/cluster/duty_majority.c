@@ -100,7 +100,7 @@ static void log_stuck(struct cluster_duties *d)
     log_event(
         LOG_ERROR, "no leader can be elected",
         "reason=\"a majority is connected, but too many voters lost files and may not vote\" next=\"start the nodes "
-        "whose files are intact; if they do not form a quorum, " OUTAGE_RECOVER_STEPS "\"");
+        "whose files are intact; if they do not form a quorum, run 'holdfastctl recover --plan'\"");
 }
 
 void duty_majority_flush(struct cluster_duties *d, const struct raft_status *status, uint64_t now_us)

@@ -447,6 +447,11 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_CONFIRMED:
         raft_confirm_done(a, ((const struct raft_confirm *)m)->number);
         break;
+    case RAFT_RECOVERY_ORDER:
+        raft_recovery_obey(a, (struct recovery_call *)m);
+        m = NULL;
+        break;
+    case RAFT_RECOVERY_CALL:
     case RAFT_CONFIRM:
     case RAFT_BEHIND:
     case RAFT_STRANGER:

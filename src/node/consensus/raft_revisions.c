@@ -97,9 +97,12 @@ bool raft_revisions_outdate(const struct raft_actor *a, uint64_t checked_index)
     return checked_index != 0 && (a->revisions.rights_index == 0 || checked_index < a->revisions.rights_index);
 }
 
+/* The answer to the latest question counts, even if it is lower: a recovery can shorten the log of group 0. */
 static void note_rights(struct raft_revisions *r, uint64_t rights_index)
 {
-    r->rights_index = MAX(rights_index, r->rights_index);
+    if (rights_index != 0) {
+        r->rights_index = rights_index;
+    }
 }
 
 static uint32_t revisions_of(const struct entries *block)
@@ -450,7 +453,7 @@ static void answer_read(struct raft_actor *a, const struct held_read *read)
     const struct log_point point = read->point;
     uint64_t term = a->revisions.client.term;
     if (read->from == a->own.member_id) {
-        read_points_answer(&a->revisions.points, term, read->number, point.index, point.revision);
+        (void)read_points_answer(&a->revisions.points, term, read->number, point.index, point.revision);
         return;
     }
     struct raft_message reply = {.type = RAFT_READ_REVISION_REPLY,
@@ -656,8 +659,12 @@ void raft_revisions_received(struct raft_actor *a, const struct raft_message *m,
         return;
     }
     if (m->type == RAFT_READ_REVISION_REPLY) {
-        note_rights(&a->revisions, m->rights_index);
-        read_points_answer(&a->revisions.points, m->term, m->read_id, m->read_index, (int64_t)m->revision);
+        struct raft_revisions *r = &a->revisions;
+        if (read_points_answer(&r->points, m->term, m->read_id, m->read_index, (int64_t)m->revision) &&
+            m->read_id >= r->rights_batch) {
+            r->rights_batch = m->read_id;
+            note_rights(r, m->rights_index);
+        }
         return;
     }
     raft_status(a->core, &status);

@@ -86,6 +86,7 @@ struct raft_revisions {
     /* The last entry of group 0 that may change users or roles, as far as the sequencer has told (duty_rights.c). 0:
      * none. */
     uint64_t rights_index;
+    uint64_t rights_batch;    /* the latest batch of reads for which another node has told it */
     int64_t applied_revision; /* of this group's store */
 };
 

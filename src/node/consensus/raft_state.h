@@ -20,6 +20,7 @@
  *   raft_members.c    requests about members wait here; hands over the leadership
  *   raft_pilot.c      the members as the leader sees them
  *   raft_placement.c  chooses the members of a data group
+ *   raft_recovery.c   reports the replica to a recovery, and goes on alone after a quorum loss
  *   raft_features.c   raises the feature level after an upgrade
  *   raft_status.c     the status of the group, and log lines about its leader
  *   raft_state.c      small functions that the other files share
@@ -186,6 +187,11 @@ void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m);
 void raft_placement_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* The leader has reported members without this node. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m);
+
+/* ---- raft_recovery.c ----------------------------------------------------------------------------------- */
+
+/* Handles RAFT_RECOVERY_ORDER. The message moves. */
+void raft_recovery_obey(struct raft_actor *a, struct recovery_call *m);
 
 /* ---- raft_members.c ------------------------------------------------------------------------------------ */
 

@@ -426,6 +426,22 @@ static void take_map(struct groups_actor *a, struct partition_map *map, uint64_t
     tell_replicas(a);
 }
 
+/* Passes the order to the group's replica, or answers for a node without one. The message moves. */
+static void pass_order_on(const struct groups_actor *a, struct recovery_call *m)
+{
+    uint32_t group = m->order.group;
+    size_t at = group_links_find(a->running, group);
+    bool is_absent = group >= a->number_count || a->absent[group] || partition_map_has_ended(&a->map, group);
+    if (a->map.version < m->order.map_version || group == a->opening || (at == SIZE_MAX && !is_absent)) {
+        recovery_call_answer(a->links, m, REPORT_UNSURE);
+    } else if (at == SIZE_MAX) {
+        recovery_call_answer(a->links, m, REPORT_NO_REPLICA);
+    } else {
+        m->base.kind = RAFT_RECOVERY_ORDER;
+        ACTOR_SEND(a->running->items[at].raft, m);
+    }
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct groups_actor *a = self;
@@ -444,6 +460,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
             reload_tell_group(&a->running->items[i], &a->config);
         }
         break;
+    case GROUPS_RECOVERY_ORDER:
+        pass_order_on(a, (struct recovery_call *)m);
+        return;
     case GROUPS_LEFT:
         take_left(a, &((const struct group_told *)m)->actors);
         break;

@@ -36,10 +36,11 @@ uint64_t multi_timeout_us(const struct multi_actor *a)
 
 /* ---- news of the node --------------------------------------------------------------------------------- */
 
-/* Starts the jobs that no client asks for: a split or merge under way, and the regular upkeep. */
+/* Starts the jobs that no client asks for: a recovery, a split or a merge under way, and the regular upkeep. */
 static void start_jobs(struct multi_actor *a)
 {
     if (a->state != NULL && routes_have_map(&a->routes)) {
+        multi_recovery_start(a);
         multi_transfer_start(a);
         multi_upkeep_start(a);
     }
@@ -82,6 +83,7 @@ enum multi_kind {
     MULTI_BARRIER = CLIENT_BARRIER,
     MULTI_UNKNOWN = CLIENT_UNKNOWN,
     MULTI_RECOVER = CLIENT_RECOVER,
+    MULTI_RECOVERY_REQUEST = CLIENT_RECOVERY_REQUEST,
     MULTI_COMPACTED = CLIENT_COMPACTED,
     MULTI_RELOAD = CLIENT_RELOAD,
 };
@@ -207,6 +209,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case MULTI_RECOVER:
         multi_recover(a, (const struct client_recover *)m);
         break;
+    case MULTI_RECOVERY_REQUEST:
+        multi_force_take(a, (struct client_recovery_request *)m);
+        return;
     case MULTI_STATE:
         MSG_FREE(a->state);
         a->state = (struct client_state *)m;

@@ -122,6 +122,12 @@ void multi_job_scan(struct multi_actor *a, struct multi_job *job, uint32_t group
     buffer_free(&body);
 }
 
+uint64_t multi_job_expect(struct multi_job *job, uint64_t until_us, multi_job_fn *then)
+{
+    prepare(job, ROUTE_MULTI, until_us, then);
+    return kept_request_expect(&job->kept);
+}
+
 void multi_job_wait(struct multi_actor *a, struct multi_job *job, uint64_t wait_us, multi_job_fn *then)
 {
     prepare(job, ROUTE_MULTI, 0, then);
@@ -172,6 +178,9 @@ void multi_job_end(struct multi_actor *a, struct multi_job *job)
     msg_free_base(&job->request);
     result_free(&job->result);
     result_free(&job->held);
+    if (job->release != NULL) {
+        job->release(job);
+    }
     mem_free(job);
 }
 

@@ -8,6 +8,8 @@
  *   multi_compact.c    a client's compaction
  *   multi_transfer.c   carries out the split or merge of the map
  *   multi_load.c       loads a partition from a backup
+ *   multi_force.c      plans a recovery from a quorum loss, and starts it
+ *   multi_recovery.c   carries out the recovery of the map
  *   multi_upkeep.c     automatic compaction and automatic split
  */
 #ifndef HOLDFAST_MULTI_JOB_H
@@ -18,7 +20,8 @@
 #include "node/request/kept_request.h"
 #include "node/request/unavailable.h"
 
-#define MULTI_JOBS_MAX 65536
+#define MULTI_JOBS_MAX   65536
+#define MULTI_FORCES_MAX 4 /* requests about a recovery, each of which needs some megabytes */
 /* The wait before a job asks again after ERR_OVERLOAD, which says that the group is writing or scanning kv.db. */
 #define MULTI_JOB_POLL_US  UINT64_C(5000)
 #define MULTI_JOB_PAUSE_US UINT64_C(50000) /* the wait after a failure; a new map ends it early */
@@ -42,7 +45,8 @@ struct multi_job {
     struct msg *request; /* of its client; owned, may be NULL */
     /* The result of the last answer; NULL: it had none. To keep it, move it away and set this field to NULL. */
     struct result *result;
-    struct result *held; /* a result that the job's own code wants to keep; freed with the job */
+    struct result *held;                    /* a result that the job's own code wants to keep; freed with the job */
+    void (*release)(struct multi_job *job); /* frees what else the owner's struct has; may be NULL */
 };
 
 /* Whether a job can begin for a client. ERR_MOVED: there is no map yet. ERR_OVERLOAD: there are too many jobs. */
@@ -64,6 +68,8 @@ void multi_job_scan(struct multi_actor *a, struct multi_job *job, uint32_t group
 /* Proposes the next version of the map, which is freed. */
 void multi_job_propose_map(struct multi_actor *a, struct multi_job *job, struct partition_map *next,
                            multi_job_fn *then);
+/* Opens job->kept.request for a message that the caller sends, and returns its id. It is not sent again. */
+uint64_t multi_job_expect(struct multi_job *job, uint64_t until_us, multi_job_fn *then);
 /* Calls `then` after wait_us, or earlier if a new map of partitions comes. */
 void multi_job_wait(struct multi_actor *a, struct multi_job *job, uint64_t wait_us, multi_job_fn *then);
 
@@ -86,8 +92,10 @@ void multi_lease_end(struct multi_actor *a, struct raft_propose *request);
 void multi_lease_keys(struct multi_actor *a, struct read_request *request);
 void multi_compact_take(struct multi_actor *a, struct raft_propose *request);
 void multi_load_take(struct multi_actor *a, struct raft_propose *request);
+void multi_force_take(struct multi_actor *a, struct client_recovery_request *request);
 /* These begin their job if it is needed and does not run. */
 void multi_transfer_start(struct multi_actor *a);
+void multi_recovery_start(struct multi_actor *a);
 void multi_upkeep_start(struct multi_actor *a);
 
 #endif

@@ -86,7 +86,8 @@ struct multi_actor {
     struct client_state *state; /* the newest CLIENT_STATE; NULL: none yet */
     LIST_HEAD(multi_jobs, multi_job) jobs;
     size_t job_count;
-    struct multi_job *transfer, *upkeep; /* the jobs of multi_transfer.c and multi_upkeep.c; NULL: not running */
+    struct multi_job *transfer, *recovery, *upkeep; /* the jobs of the files with these names; NULL: not running */
+    size_t force_count;                             /* jobs of multi_force.c */
     struct lease_batch *lease_batches;
     struct auto_compact auto_compact;
     struct id_map loads;    /* the jobs of multi_load.c that conclude a load, by group */

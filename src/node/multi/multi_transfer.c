@@ -30,6 +30,7 @@ struct multi_transfer {
     struct transfer_state source, target; /* what the two groups have answered, without the views; id 0: not known */
     bool scanned;                         /* the replica from which this node reads the source was scanned for damage */
     bool caught_up;                       /* the last rows that were read were the newest in the source's kv.db */
+    bool has_inherited;                   /* the target has the source's ledger as of GIVE */
     uint64_t timeouts;                    /* in this phase */
     /*
      * Numbers of the source's receipts (receipt.h). They are copied up to the newest one of which the source has told
@@ -170,6 +171,41 @@ static void take_scanned(struct multi_actor *a, void *job, enum err error)
     }
 }
 
+static void propose_ledger_step(struct multi_actor *a, struct multi_transfer *t, uint32_t group,
+                                struct recovery_step step, multi_job_fn *then)
+{
+    struct buffer encoded = {0};
+    step.group = group;
+    recovery_step_encode(&step, &encoded);
+    const struct command command = {.op = COMMAND_RECOVERY, .second = view_of(encoded.data, encoded.size)};
+    multi_job_propose(&t->job, group, &command, a->now_us + TRANSFER_STEP_US, then);
+    buffer_free(&encoded);
+}
+
+static void take_inherited(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_transfer *t = job;
+    t->has_inherited = error == OK;
+    if (error != OK) {
+        failed(a, t, error);
+    } else {
+        work(a, t, OK);
+    }
+}
+
+/* The moved rows may be halves of transactions, which a later recovery must be able to find (ledger.h). */
+static void take_ledger(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_transfer *t = job;
+    const struct partition_transfer *plan = &a->routes.map->transfer;
+    if (error != OK || plan->id != t->id) {
+        failed(a, t, error);
+        return;
+    }
+    const struct recovery_step step = {.kind = RECOVERY_INHERIT, .data = result_message(t->job.result)};
+    propose_ledger_step(a, t, plan->target, step, take_inherited);
+}
+
 static void map_changed(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_transfer *t = job;
@@ -257,6 +293,9 @@ static void switch_over(struct multi_actor *a, struct multi_transfer *t, const s
         read_step(a, t, plan->source, TRANSFER_READ_ROWS, t->target.imported);
     } else if (t->target.role == TRANSFER_HAS_ALL && t->receipts_copied < t->receipts_newest) {
         read_step(a, t, plan->source, TRANSFER_READ_RECEIPTS, t->receipts_copied);
+    } else if (t->target.role == TRANSFER_HAS_ALL && !t->has_inherited &&
+               a->state->feature_level >= FEATURE_LEVEL_0_6) {
+        propose_ledger_step(a, t, plan->source, (struct recovery_step){.kind = RECOVERY_LOOK}, take_ledger);
     } else if (t->target.role == TRANSFER_HAS_ALL) {
         propose(a, t, plan->target, TRANSFER_ADOPT, t->source.compact_revision);
     } else {
@@ -310,7 +349,7 @@ static void enter_phase(struct multi_actor *a, struct multi_transfer *t, const s
     if (plan->id != t->id) {
         t->id = plan->id;
         t->source = t->target = (struct transfer_state){.id = 0};
-        t->caught_up = t->scanned = false;
+        t->caught_up = t->scanned = t->has_inherited = false;
         t->receipts_newest = t->receipts_copied = 0;
         t->rooms.count = 0;
     }
@@ -321,12 +360,18 @@ static void enter_phase(struct multi_actor *a, struct multi_transfer *t, const s
               transfer_phase_text(plan->phase), plan->source, plan->target, plan->copied_rows);
 }
 
+/* A recovery ends the transfer in its own way. */
+static bool is_due(const struct multi_actor *a)
+{
+    return a->routes.map->transfer.phase != TRANSFER_NONE && a->routes.map->recovery_id == 0 && multi_leads(a);
+}
+
 static void work(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_transfer *t = job;
     const struct partition_transfer *plan = &a->routes.map->transfer;
     UNUSED(error);
-    if (plan->phase == TRANSFER_NONE || !multi_leads(a)) {
+    if (!is_due(a)) {
         a->transfer = NULL;
         multi_job_end(a, &t->job);
         return;
@@ -353,7 +398,7 @@ static void work(struct multi_actor *a, void *job, enum err error)
 
 void multi_transfer_start(struct multi_actor *a)
 {
-    if (a->transfer == NULL && a->routes.map->transfer.phase != TRANSFER_NONE && multi_leads(a)) {
+    if (a->transfer == NULL && is_due(a)) {
         a->transfer = multi_job_create(a, sizeof(struct multi_transfer), NULL);
         work(a, a->transfer, OK);
     }

@@ -24,9 +24,9 @@ class Recover(unittest.TestCase):
             old = one.client.put(f"k{i:03}", f"v{i}").header
         self.cluster.wait_equal_revision()
 
-        code, _, said = recover(one, "--plan")  # while it runs
-        self.assertEqual(code, 1)
-        self.assertIn(f"is used by process {one.pid}", said)
+        code, said, _ = recover(one, "--plan")  # while it runs
+        self.assertEqual(code, 0)
+        self.assertIn("every group has quorum", said)
 
         two.kill9()
         three.kill9()

@@ -12,7 +12,7 @@ import os
 import pathlib
 import unittest
 
-from harness import cluster as e2e, ctl, document, isolation
+from harness import cluster as e2e, ctl, document, groups, isolation
 
 RECOVERY = os.path.join(e2e.ROOT, "docs", "recovery.md")
 BACKUPS = os.path.join(e2e.ROOT, "docs", "backups.md")
@@ -21,7 +21,7 @@ BACKUPS = os.path.join(e2e.ROOT, "docs", "backups.md")
 @isolation.required
 class LostDisks(unittest.TestCase):
     def setUp(self):
-        self.cluster = e2e.Cluster(3)
+        self.cluster = e2e.Cluster(3, extra=groups.listed(["k050"]) if "partitions" in self.id() else "")
         self.addCleanup(self.cluster.close)
         self.cluster.start()
         self.one, self.two, self.three = self.cluster
@@ -109,6 +109,13 @@ class LostDisks(unittest.TestCase):
         self.lose(self.two, self.three)
         self.follow("Recovering from quorum loss")
         document.check_output(RECOVERY, "recover --plan", self.plan)
+        self.check()
+
+    def test_a_majority_with_partitions(self):
+        self.one.client.prefix("k")  # so n1 has all writes
+        self.lose(self.two, self.three)
+        self.follow("Recovering from quorum loss")
+        self.assertIn('recovers       partition p1 (the keys from "k050" on) from its replica on n1', self.plan)
         self.check()
 
     def test_everything(self):

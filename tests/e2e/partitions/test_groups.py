@@ -108,7 +108,9 @@ class WithoutReplica(GroupsTest):
         self.refused("--to", "partition", "move", "far", "--to", "n1,", code=64)
         self.assertEqual(groups.ask(one).version, 1)
         self.assertEqual(two.terminate(), 0)
-        self.refused("snapshot restore", "recover", "--force", "-f", two.config_path)
+        code, _, err = e2e.run([e2e.HOLDFASTCTL, "recover", "--force", "-f", two.config_path])
+        self.assertEqual(code, 1)
+        self.assertIn("recovered while it runs", err)
 
 
 class Commands(GroupsTest):

@@ -94,7 +94,7 @@ class Down(unittest.TestCase):
         five.start()
         cluster.wait_healthy()
         self.assertEqual(list(one.client.range(*ALL).kvs), list(before.kvs))
-        self.assertEqual(one.client.range("z", revision=before.header.revision - 1).count, 0, "nothing was compacted")
+        self.assertEqual(one.client.range("z", revision=before.kvs[-1].mod_revision - 1).count, 0, "nothing was compacted")
 
     def test_a_serializable_read_is_rejected_if_no_replica_is_left(self):
         one, _, three = self.start(e2e.Cluster(3, extra=TWO % '"n3"'))
@@ -239,6 +239,7 @@ class Down(unittest.TestCase):
         cluster.start_service(one)
         cluster.wait_archived(one.client.put("a", "kept").header.revision)
         e2e.wait_until(lambda: three.client.range("a", serializable=True).count, "the survivor has the first write")
+        e2e.wait_until(lambda: cluster.report().verified_ms, "the first verification is over")  # in the outage, it would fail
         three.kill9()
         cluster.wait_archived(e2e.wait_until(lambda: one.client.put("b", "lost"), "a put").header.revision)
         four.kill9()
@@ -254,7 +255,7 @@ class Down(unittest.TestCase):
         self.assertEqual(code, 0, out + err)
         cluster.extra = cluster.extra[cluster.extra.index("backup ="):]
         self.assertEqual(cluster.restored(cluster.empty_node())["keys"], len(keys))
-        e2e.wait_until(lambda: not cluster.report().problem, "the service reports no problem")
+        e2e.wait_until(lambda: self.assertEqual(cluster.report().problem, "") is None, "the service reports no problem")
 
 
 if __name__ == "__main__":

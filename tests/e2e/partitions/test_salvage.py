@@ -61,7 +61,7 @@ class Salvage(Case):
             node.drop_client()
             self.assertEqual(node.terminate(), 0)
 
-        self.assertIn("snapshot salvage", self.command(one, "recover", "--plan", code=1))
+        self.assertIn("recovered while it runs", self.command(one, "recover", "--plan", code=1))
         self.assertIn('group-2 does not have the keys from "t" on', self.command(one, "snapshot", "salvage", backup, code=1))
         ranges = json.loads(self.command(one, "snapshot", "salvage", backup, "--force", "-o", "json"))["ranges"]
         self.assertEqual([(r["from"], r["missing"]) for r in ranges], [("", False), ("g", False), ("t", True)])

@@ -113,7 +113,7 @@ static void each_field_is_checked(void)
         uint8_t put_value, delete_value;
         enum err error;
     } changes[] = {
-        {0, 7, 7, ERR_NEWER_FORMAT},    {0, 0, 0, ERR_MALFORMED}, {0, 2, 2, ERR_MALFORMED},
+        {0, 8, 8, ERR_NEWER_FORMAT},    {0, 0, 0, ERR_MALFORMED}, {0, 2, 2, ERR_MALFORMED},
         {1, 0, 0, ERR_MALFORMED},       {1, 3, 3, ERR_MALFORMED}, {1, 14, 14, ERR_MALFORMED},
         {2, 8, 2, ERR_MALFORMED}, /* flags that the operation does not allow */
         {3, 1, 1, ERR_MALFORMED},       {4, 4, 2, ERR_TRUNCATED}, {4, 2, 0, ERR_MALFORMED},

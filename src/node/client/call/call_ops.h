@@ -164,6 +164,8 @@ void call_members(struct client_actor *a, struct client_call *call);
 /* Change the members, the membership policy or the leader. ops->status follows when the change is complete, or
  * ops->refused. *request is copied. */
 void call_change_members(struct client_actor *a, struct client_call *call, const struct member_request *request);
+/* A step: plan or start a recovery from a quorum loss. `reply` gets the plan, as for CLIENT_RECOVERY_REQUEST. */
+void call_recover(struct client_actor *a, struct client_call *call, const struct recovery_request *request);
 /* Wait for news about the partitions; ops->new_map follows. */
 void call_wait_for_map(struct client_actor *a, struct client_call *call);
 /* The call waits for changes of these keys, so ops->follows_cluster also applies to their partitions. Both are

@@ -27,6 +27,15 @@ void call_members(struct client_actor *a, struct client_call *call)
                  &(struct read_order){.deadline_us = call_step_until_us(call), .counted = !call->uncounted});
 }
 
+void call_recover(struct client_actor *a, struct client_call *call, const struct recovery_request *request)
+{
+    struct client_recovery_request *m = MSG_NEW(struct client_recovery_request, CLIENT_RECOVERY_REQUEST, NULL);
+    m->request_id = call_step_begin(a, call, STEP_QUESTION);
+    m->request = *request;
+    call->may_have_effect = request->starts;
+    ACTOR_SEND(a->links->multi, m);
+}
+
 /* ---- status ---------------------------------------------------------------------------------- */
 
 static void ask_status(struct client_actor *a, struct client_call *call, struct actor *raft, uint32_t group,

@@ -296,7 +296,10 @@ static void read_nothing(struct client_actor *a, struct client_call *call, enum 
 {
     call->uncounted = true;
     call->catch_up = catch_up;
-    call_query(a, call, &(struct query){.kind = QUERY_REVISION, .serializable = catch_up == CATCH_UP_SKIPPED});
+    /* It needs no watermark. So users can log in while a recovery has closed group 0. */
+    const struct query q = {
+        .kind = QUERY_REVISION, .serializable = catch_up == CATCH_UP_SKIPPED, .ignores_prepared = true};
+    call_query(a, call, &q);
 }
 
 void call_catch_up(struct client_actor *a, struct client_call *call, bool leader_optional)

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * recover_command.c: recover runs on a stopped node. It reads a survivor's data directory and prints the
+ * recover_offline.c: see recover_offline.h. It reads a survivor's data directory and prints the
  * contents of a cluster of this node alone (--plan), or creates that cluster (--force). recover.h has the rules. With
  * -o json it prints one object with the same facts.
  */
-#include "cli/commands.h"
+#include "recover_offline.h"
+
 #include "cli/output/listing.h"
 #include "cli/restore/restore_node.h"
 
@@ -12,6 +13,7 @@
 #include "recover.h"
 
 #include <string.h>
+#include <unistd.h>
 
 static const char *role_text(const struct member *m)
 {
@@ -160,7 +162,32 @@ static void print_plan_next(const struct recover *r)
            "               that no other survivor's log ends at a higher term or entry. Then rerun with --force\n");
 }
 
-int command_recover(const struct cli_arguments *arguments)
+static const char *config_path(const struct cli_arguments *arguments)
+{
+    return arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
+}
+
+bool recover_is_offline(struct cli_arguments *arguments)
+{
+    if (arguments->cluster_typed || (arguments->file == NULL && access(CLI_CONFIG_DEFAULT, R_OK) != 0)) {
+        return false;
+    }
+    struct config *config = mem_zalloc(sizeof(*config));
+    struct problem problem = {""};
+    bool is_offline = true;
+    if (config_load(config_path(arguments), config, &problem) != OK) { /* a workstation may have the cluster's file */
+        is_offline = config_load_declared(config_path(arguments), config, &problem) != OK;
+    } else {
+        enum err error = data_dir_take(config->data_dir, false, &problem);
+        is_offline = error == OK || (error != ERR_BUSY_FILE && arguments->file != NULL);
+        arguments->node_config = arguments->node_config != NULL ? arguments->node_config : arguments->file;
+    }
+    config_free(config);
+    mem_free(config);
+    return is_offline;
+}
+
+int recover_offline(const struct cli_arguments *arguments)
 {
     struct config *config = mem_zalloc(sizeof(*config));
     struct recover *r = NULL;
@@ -170,8 +197,8 @@ int command_recover(const struct cli_arguments *arguments)
         code = cli_misuse(arguments, "expected either --plan or --force");
         goto out;
     }
-    const char *path = arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
-    if (config_load(path, config, &problem) != OK || data_dir_take(config->data_dir, false, &problem) != OK ||
+    if (config_load(config_path(arguments), config, &problem) != OK ||
+        data_dir_take(config->data_dir, false, &problem) != OK ||
         recover_look(config->data_dir, config->cluster, config->node, GROUP_DEFAULT, wall_clock_us() / 1000,
                      random_id(), &r, &problem) != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
