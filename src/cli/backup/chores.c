@@ -54,6 +54,9 @@ void chores_note_verification(struct chores *c, bool sound)
 {
     c->is_suspect = c->is_suspect && !sound;
     c->due_ms[CHORE_VERIFY] = sound ? due_after(c->config->backup.verify_every_s, 0) : 0;
+    if (sound) { /* an operator's verification also ends the trouble, or it would stay until the next one is due */
+        troubles_note(c->troubles, TROUBLE_VERIFY, OK, NULL);
+    }
 }
 
 bool chores_are_busy(const struct chores *c)

@@ -239,7 +239,6 @@ class Down(unittest.TestCase):
         cluster.start_service(one)
         cluster.wait_archived(one.client.put("a", "kept").header.revision)
         e2e.wait_until(lambda: three.client.range("a", serializable=True).count, "the survivor has the first write")
-        e2e.wait_until(lambda: cluster.report().verified_ms, "the first verification is over")  # in the outage, it would fail
         three.kill9()
         cluster.wait_archived(e2e.wait_until(lambda: one.client.put("b", "lost"), "a put").header.revision)
         four.kill9()
