@@ -286,7 +286,7 @@ class Majority(unittest.TestCase):
             node.start()
         for node in cluster:
             node.wait_log("no leader can be elected")
-            self.assertIn("holdfastctl recover --force -f CONFIG", node.log_text())
+            self.assertIn("holdfastctl recover --plan", node.log_text())
             self.assertFalse(node.healthy())
         for node in cluster:
             self.assertEqual(node.terminate(), 0)
