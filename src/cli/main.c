@@ -15,12 +15,16 @@ static int run(struct cli_arguments *arguments)
 {
     struct cli_pin pin = {0};
     cli_arguments_take_passwords(arguments);
-    if (arguments->usage->run == command_recover && recover_is_offline(arguments)) {
+    bool recovers = arguments->usage->run == command_recover;
+    if (recovers && recover_is_offline(arguments)) {
         return recover_offline(arguments);
     }
     int code = arguments->usage->offline ? CLI_OK : credentials_load(arguments);
     if (code == CLI_OK) {
         code = intent_check(arguments, &pin);
+    }
+    if (recovers && code == CLI_UNREACHABLE) {
+        recover_advise_offline();
     }
     if (code == CLI_OK) {
         code = arguments->usage->run(arguments);

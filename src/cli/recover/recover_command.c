@@ -5,6 +5,7 @@
  * that the unreachable members are gone, and loads partitions from the backup archive.
  */
 #include "recover_archive.h"
+#include "recover_offline.h"
 #include "recover_print.h"
 
 #include "cli/commands.h"
@@ -45,6 +46,8 @@ static enum cli_exit ask(struct recovery *r, Holdfast__V1__RecoverResponse **out
                 cli_session_endpoint(&r->session));
     } else if (code == CLI_FAILED && r->session.answer.status == GRPC_PERMISSION_DENIED) {
         fprintf(stderr, "  recover needs the root role: use --user root, or --cert with such a user's certificate\n");
+    } else if (code == CLI_UNREACHABLE && !r->request.force) {
+        recover_advise_offline();
     }
     return code;
 }

@@ -187,6 +187,12 @@ bool recover_is_offline(struct cli_arguments *arguments)
     return is_offline;
 }
 
+void recover_advise_offline(void)
+{
+    fprintf(stderr, "  recover needs a surviving node that is running. To recover a stopped node offline, run the\n"
+                    "  command on its machine, without --endpoints\n");
+}
+
 int recover_offline(const struct cli_arguments *arguments)
 {
     struct config *config = mem_zalloc(sizeof(*config));

@@ -132,7 +132,8 @@ class Simple(unittest.TestCase):
         self.stop()
         self.node = self.cluster["n1"]
         self.root = self.enterContext(User(self.node.client_address))
-        self.must("recover", "-f", self.node.config_path, "--force")
+        code, out, err = e2e.run([e2e.HOLDFASTCTL, "recover", "-f", self.node.config_path, "--force"])
+        self.assertEqual(code, 0, out + err)
         self.check_new_user(tokens)
         for name in ("n2", "n3"):
             self.cluster[name].wipe()

@@ -60,7 +60,8 @@ class Service(unittest.TestCase):
         node, old_id = c["n1"], c["n1"].client.status().header.cluster_id
         c["n2"].kill9()
         node.kill9()
-        self.ctl("recover", "--force", "-f", node.config_path)
+        code, _, err = e2e.run([e2e.HOLDFASTCTL, "recover", "--force", "-f", node.config_path])
+        self.assertEqual(code, 0, err)
         for _ in range(2):
             node.start()
             node.wait_healthy()

@@ -32,6 +32,9 @@ class Recover(unittest.TestCase):
         three.kill9()
         one.drop_client()
         one.terminate()
+        code, _, problem = recover(one, "--force", "--endpoints", one.client_address)
+        self.assertEqual(code, 4)
+        self.assertIn("without --endpoints", problem)
         code, plan, _ = recover(one, "--plan")
         self.assertEqual(code, 0)
         for words in ("removed        n2 (voter)", "removed        n3 (voter)", "stays          n1 (voter)",
