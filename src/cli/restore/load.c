@@ -272,6 +272,8 @@ bool load_awaits_restore(const struct cli_arguments *arguments, const struct con
     }
     if (error != OK) {
         fprintf(stderr, "holdfastctl: cannot tell whether the running node awaits this backup: %s\n", problem.text);
+    } else if (out->revision == 0) {
+        fprintf(stderr, "holdfastctl: the running cluster awaits no backup, so there is nothing left to load\n");
     }
     return error == OK && out->revision != 0;
 }

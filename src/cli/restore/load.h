@@ -60,7 +60,7 @@ MUST_USE enum err load_run(const struct cli_arguments *arguments, const struct l
 MUST_USE enum err load_awaited(const struct cli_arguments *arguments, struct awaited *out, struct problem *problem);
 
 /*
- * For a restore that finds its node running: whether that cluster awaits a backup. If it cannot tell, it prints why.
+ * For a restore that finds its node running: whether that cluster awaits a backup. If not, it prints why.
  *
  * config   the configuration of the node, which also says how to reach it
  * to_node  becomes a copy of `arguments` for load_run. The caller frees its credentials, whatever the result

@@ -133,7 +133,7 @@ class Restores(unittest.TestCase):
         self.check_bad_requests(one)
         self.assertTrue(json.loads(spreading.must(one, "snapshot", "restore", path, "-o", "json"))["done"])
         self.check_loaded(cluster, keys)
-        self.assertIn("is used by process", spreading.run(one, "snapshot", "restore", path)[2])
+        self.assertRegex(spreading.run(one, "snapshot", "restore", path)[2], "nothing left to load\n.*is used by process")
 
     def test_an_archive_is_loaded_in_a_second_step(self):
         cluster = self.keep(archive.Archived(3, extra=THREE))
