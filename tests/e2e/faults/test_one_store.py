@@ -9,7 +9,7 @@ import os
 import shutil
 import unittest
 
-from harness import archive, clones, cluster as e2e, groups, secured, web
+from harness import archive, clones, cluster as e2e, ctl, groups, secured, web
 
 YIELDS = "not serving beside a second cluster"
 
@@ -378,16 +378,19 @@ class Revisions(Base):
 
     def test_the_later_restore_serves_first(self):
         for extra in ("", groups.listed(["h", "p"])):
-            one, two, _ = nodes = self.begin(e2e.Cluster(3, extra=extra))
+            one, two, three = nodes = self.begin(e2e.Cluster(3, extra=extra))
             path = self.save(one)
             self.lose(*nodes)
             for node in (one, two):
                 self.must(offline(node, "snapshot", "restore", path))
             two.start()
+            if extra:  # restored partitions reject writes until they have a second replica, or need none
+                e2e.wait_until(lambda two=two: ctl.ctl(two.client_address, "cluster", "scale", "1")[0] == 0, "one voter is enough")
             two.wait_healthy()
             one.start()
             one.wait_log(YIELDS)
             seen = two.client.put("k", "while n1 waits").header.revision
+            three.start()
             self.rejoin(two)
             self.check_after(one, seen)
             self.cluster.close()
