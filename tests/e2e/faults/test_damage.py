@@ -212,9 +212,9 @@ class Repairs(Case):
         one, two, _ = cluster
         path = damage.stop(two)
         damage.flip(path, VALUE)
-        content = damage.read(path)
         two.start()
         two.wait_log("store.repairs_per_day is 0")
+        content = damage.read(path)  # until the node found the corruption, it could write to the file
         damage.wait_metric(two, "replicas_damaged", 1)
         status, text = damage.get(two, "/readyz?verbose")
         self.assertEqual(status, 503)
