@@ -108,8 +108,8 @@ E2E_QUICK   := tests/upgrade/test_data.py $(call e2e_tests,backup lease groups c
     metrics_reference openapi harness runner)
 # The most expensive ones: long series of faults, large stores, browsers, and version 0.1. The longest stand first, so that the halves
 # of `make test-long` take a similar time.
-E2E_LONG    := $(call e2e_tests,promises five lost_files large snapshot catch_up groups_crash groups_limits \
-    groups_long_reads spread_restore_large large_delete tls_peers damage_random backup_faults fleet autoscaling_many) \
+E2E_LONG    := $(call e2e_tests,promises five careless_recovery online_recovery lost_files large snapshot catch_up groups_crash \
+    groups_limits groups_long_reads spread_restore_large large_delete tls_peers damage_random backup_faults fleet autoscaling_many) \
     $(patsubst %,tests/%.py,web/test_console_cluster examples/test_golinks_browser \
     upgrade/test_rolling upgrade/test_older_releases upgrade/test_export) $(call e2e_tests,flood memory)
 E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(call e2e_tests,doctor members groups lease repeats crash)
