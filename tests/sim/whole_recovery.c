@@ -205,6 +205,10 @@ static void follow_plan(struct cluster *c)
     struct whole *w = c->whole;
     struct whole_recovery *r = w->recovery;
     r->marked = newest_revision(w);
+    /* A progress note from before the recovery may have a revision that was drawn, but that no row has. */
+    for (const struct whole_watch *watch = w->watches; watch < w->watches + w->watch_count; watch++) {
+        r->marked = MAX(r->marked, watch->through);
+    }
     r->marked_keys = 0;
     for (size_t i = 0; i < r->plan->n_groups; i++) {
         const Holdfast__V1__RecoveredGroup *g = r->plan->groups[i];
