@@ -24,9 +24,10 @@ void kv_group_state(const struct kv *kv, uint32_t group, struct group_state *out
 {
     const struct kv_served served = kv_served(kv);
     ASSERT(kv->load_error == OK);
+    /* A compaction that a split or merge has deferred counts too, because RECOVERY_FIT ends that and applies it. */
     *out = (struct group_state){.group = group,
                                 .revision = group_transfer_horizon(kv),
-                                .compact_revision = kv->compact_revision,
+                                .compact_revision = group_transfer_compacted(kv),
                                 .has_ledger = kv->feature_level >= FEATURE_LEVEL_0_6,
                                 .serves_none = served.none,
                                 .from = bytes_copy(served.from),
