@@ -7,15 +7,12 @@ import os
 import pathlib
 from collections.abc import Iterator
 
-from harness import cluster as e2e
-
-# These commands copy up to a gigabyte beside other tests. The limit only ends one that hangs.
-COPY_LIMIT_S = 10 * e2e.LIMIT_S
+from harness import cluster as e2e, ctl
 
 
 def save(cluster: e2e.Cluster, name: str) -> str:
     path = os.path.join(cluster.directory, name)
-    code, _, err = e2e.run([e2e.HOLDFASTCTL, "-e", cluster["n1"].client_address, "snapshot", "save", path], timeout_s=COPY_LIMIT_S)
+    code, _, err = ctl.ctl(cluster["n1"].client_address, "snapshot", "save", path)
     assert code == 0, err
     return path
 

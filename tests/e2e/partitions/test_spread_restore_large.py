@@ -63,7 +63,7 @@ class Large(unittest.TestCase):
         command, environment = [e2e.HOLDFASTCTL, *words, "-f", one.config_path], dict(os.environ, TMPDIR=str(temporary))
 
         began = time.monotonic()
-        code, out, err = e2e.run(command, env=environment, timeout_s=spreading.COPY_LIMIT_S)
+        code, out, err = e2e.run(command, env=environment)
         self.assertEqual(code, 0, err)
         self.assertIn("rerun this command", out)
         for node in cluster:
@@ -71,7 +71,7 @@ class Large(unittest.TestCase):
         e2e.wait_until(lambda: groups.ask(one), "the restored node runs")
         if interrupt:
             self.interrupt(cluster, ctl.Running(command, env=environment))
-        code, _, err = e2e.run(command, env=environment, timeout_s=spreading.COPY_LIMIT_S)
+        code, _, err = e2e.run(command, env=environment, timeout_s=10 * e2e.LIMIT_S)
         self.assertEqual(code, 0, err)
         e2e.say(f"restored {os.path.getsize(self.snapshot) // MIB} MiB in {time.monotonic() - began:.1f} s\n{err}")
 
@@ -88,11 +88,11 @@ class Large(unittest.TestCase):
         def have(size):
             partitions = groups.ask(cluster["n1"]).partitions
             return all(p.size_bytes > size for p in partitions) and partitions
-        partitions = e2e.wait_until(lambda: have(MIB), "all partitions are loading", spreading.COPY_LIMIT_S)
+        partitions = e2e.wait_until(lambda: have(MIB), "all partitions are loading", 10 * e2e.LIMIT_S)
         leader = next(cluster[p.leader] for p in partitions if p.leader not in ("", "n1"))
         leader.kill9()
         leader.start()
-        e2e.wait_until(lambda: have(DISK_BYTES // 10), "the load continues", spreading.COPY_LIMIT_S)
+        e2e.wait_until(lambda: have(DISK_BYTES // 10), "the load continues", 10 * e2e.LIMIT_S)
         load.close()
 
     def test_a_snapshot(self):
