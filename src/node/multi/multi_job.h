@@ -5,7 +5,7 @@
  *
  *   multi_write.c      a write whose group does not know its lease yet
  *   multi_lease.c      ends of leases, and the keys of a lease
- *   multi_compact.c    a client's compaction
+ *   multi_compact.c    a client's compaction, and the check before any compaction
  *   multi_transfer.c   carries out the split or merge of the map
  *   multi_load.c       loads a partition from a backup
  *   multi_force.c      plans a recovery from a quorum loss, and starts it
@@ -37,6 +37,7 @@ struct multi_job {
     struct kept_request kept;
     struct deadline pause; /* of multi_job_wait */
     multi_job_fn *then;    /* gets the answer, or continues after the pause */
+    multi_job_fn *checked; /* continues after multi_compact_check */
     LIST_ENTRY(multi_job) of_all;
     /* The rights with which the client's request was checked, as in struct query. It is 0 once a group has accepted a
      * command with them. */
@@ -72,6 +73,10 @@ void multi_job_propose_map(struct multi_actor *a, struct multi_job *job, struct 
 uint64_t multi_job_expect(struct multi_job *job, uint64_t until_us, multi_job_fn *then);
 /* Calls `then` after wait_us, or earlier if a new map of partitions comes. */
 void multi_job_wait(struct multi_actor *a, struct multi_job *job, uint64_t wait_us, multi_job_fn *then);
+
+/* Finds out whether a compaction may begin, which requires that every partition responds. `then` gets OK or the reason
+ * against it, possibly before this function returns. */
+void multi_compact_check(struct multi_actor *a, struct multi_job *job, uint64_t until_us, multi_job_fn *then);
 
 /* Whether this node leads group 0. */
 bool multi_leads(const struct multi_actor *a);

@@ -5,7 +5,7 @@
  *  1. Every node reads up to which revision group 0 is compacted. Now and then it notes the present revision, so that
  *     it knows the age of revisions when it becomes the leader.
  *  2. The leader of group 0 compacts what is old enough, and lets all groups follow group 0. This step pauses while a
- *     partition is down (unavailable_pauses_compaction).
+ *     partition is down (multi_compact_check).
  *  3. It asks one group for its size, and splits the partition if it is above kv.split_bytes.
  */
 #include "key_sizes.h"
@@ -141,6 +141,18 @@ static void compact_next(struct multi_actor *a, void *job, enum err error)
     }
 }
 
+static void compact_first(struct multi_actor *a, void *job, enum err error)
+{
+    struct upkeep *u = job;
+    const struct command compact = {.op = COMMAND_COMPACT, .revision = u->wanted};
+    u->followed = error == OK;
+    if (error != OK) {
+        measure(a, u);
+    } else {
+        multi_job_propose(&u->job, GROUP_DEFAULT, &compact, multi_timeout_us(a), compact_next);
+    }
+}
+
 static void take_revisions(struct multi_actor *a, void *job, enum err error)
 {
     struct upkeep *u = job;
@@ -155,7 +167,7 @@ static void take_revisions(struct multi_actor *a, void *job, enum err error)
     a->auto_compact.marked_revision = result->earlier_revision;
     int64_t old =
         u->present ? auto_compact_step(&a->auto_compact, a->now_us, result->revision, u->compacted, multi_leads(a)) : 0;
-    const struct command compact = {.op = COMMAND_COMPACT, .revision = MAX(old, u->compacted)};
+    int64_t wanted = MAX(old, u->compacted);
     /* This value changes when a split is over. The compaction is then proposed again, and reaches the new group. */
     uint32_t groups = map->transfer.has_spare ? 0 : map->next_group;
     uint32_t down_group = 0;
@@ -165,14 +177,12 @@ static void take_revisions(struct multi_actor *a, void *job, enum err error)
     }
     if (!multi_leads(a)) {
         rest(a, u, OK);
-    } else if (pauses || compact.revision == 0 ||
-               (u->followed && compact.revision == u->wanted && groups == u->wanted_groups)) {
+    } else if (pauses || wanted == 0 || (u->followed && wanted == u->wanted && groups == u->wanted_groups)) {
         measure(a, u);
     } else {
-        u->wanted = compact.revision;
+        u->wanted = wanted;
         u->wanted_groups = groups;
-        u->followed = true;
-        multi_job_propose(&u->job, GROUP_DEFAULT, &compact, multi_timeout_us(a), compact_next);
+        multi_compact_check(a, &u->job, multi_timeout_us(a), compact_first);
     }
 }
 

@@ -60,8 +60,11 @@ bool unavailable_any(const struct routes *routes, const struct client_state *sta
     return found;
 }
 
-static bool lacks_space(const struct client_state *state)
+bool unavailable_lacks_space(const struct client_state *state)
 {
+    if (state == NULL) {
+        return false;
+    }
     bool lacks = state->low_space || state->stuck.full_count > 0;
     for (size_t i = 0; i < state->rooms.count; i++) {
         const struct room *room = &state->rooms.items[i];
@@ -72,5 +75,5 @@ static bool lacks_space(const struct client_state *state)
 
 bool unavailable_pauses_compaction(const struct routes *routes, const struct client_state *state, uint32_t *group)
 {
-    return (unavailable_any(routes, state, group) || routes->map->recovery_id != 0) && !lacks_space(state);
+    return (unavailable_any(routes, state, group) || routes->map->recovery_id != 0) && !unavailable_lacks_space(state);
 }

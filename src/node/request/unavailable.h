@@ -27,6 +27,8 @@ bool unavailable_for(const struct routes *routes, const struct client_state *sta
 bool unavailable_is_held(const struct client_state *state, uint32_t group);
 /* Whether some partition cannot write. If so, *group is the first one that is a cause, or else ROUTE_MULTI. */
 bool unavailable_any(const struct routes *routes, const struct client_state *state, uint32_t *group);
+/* Whether the disk of some member is low on space. `state` may be NULL. */
+bool unavailable_lacks_space(const struct client_state *state);
 /* Whether compaction must wait, because the backup service and a recovery need the history of the healthy partitions.
  * It does not wait if a disk is low on space. *group is as above. */
 bool unavailable_pauses_compaction(const struct routes *routes, const struct client_state *state, uint32_t *group);

@@ -219,6 +219,17 @@ class Down(unittest.TestCase):
         three.start()
         e2e.wait_until(lambda: "compacted" in refusal(one.client.range, "z", revision=first), "compaction resumes")
 
+    def test_a_compaction_fails_before_the_outage_is_known(self):
+        """A recovery of "far" would need the history of "near"."""
+        one, _, three = cluster = self.start(e2e.Cluster(3, extra=TWO % '"n3"'))
+        revision = max(one.client.put("z", value).header.revision for value in "01")
+        three.kill9()
+        self.assertTrue(refusal(call, one.client, "KV/Compact", "Compaction", revision=revision))
+        three.start()
+        cluster.wait_healthy()
+        e2e.wait_until(lambda: one.client.range("a"), "the partition is back")
+        self.assertEqual(refusal(call, one.client, "KV/Compact", "Compaction", revision=revision), "", "nothing was compacted")
+
     def test_the_archive_continues_without_a_hole(self):
         one, _, three = cluster = self.start(archive.Archived(3, extra=TWO % '"n3"' + "compaction = { keep_s = 1; };"))
         cluster.start_service(one)
