@@ -119,7 +119,8 @@ E2E_ASAN    := tests/e2e/partitions/test_partition_map.py
 # These need more than `all`, such as the released versions.
 E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -lE '^from harness import .*\bconditions\b' $(E2E_SCRIPTS) /dev/null) $(E2E_ASAN)
 # These floods saturate the CPUs, so their latency would depend on the CPU time that other tests leave. pace.py does not measure that.
-E2E_ALONE   := tests/e2e/limits/test_flood.py tests/e2e/limits/test_memory.py
+# The large restore saturates the disk too. Beside other tests, its copies take six times as long.
+E2E_ALONE   := tests/e2e/limits/test_flood.py tests/e2e/limits/test_memory.py tests/e2e/partitions/test_spread_restore_large.py
 shared_items = $(call script_items,$(filter-out $(E2E_ALONE) $(E2E_ASAN),$(1))) $(call sanitized_script_items,asan,$(filter $(E2E_ASAN),$(1)))
 alone_items  = --alone $(call script_items,$(filter $(E2E_ALONE),$(1)))
 E2E_ITEMS    = $(call shared_items,$(E2E_SCRIPTS)) $(call alone_items,$(E2E_SCRIPTS))
