@@ -3,12 +3,14 @@
  * recovery_cut.c: finds the last revision at which groups agree; see recovery.h.
  *
  * A group's commits ascend in its log, and a survivor has a prefix of that log, perhaps followed by entries of a
- * deposed leader. So a forced group F and a partner P can disagree in three ways:
+ * deposed leader. So a forced group F and a partner P can disagree in four ways:
  *
  *  1. F is behind: P has a commit with F above F's horizon.
  *  2. F is ahead: a deposed leader of F has appended a DECIDE that was never committed, so P has aborted. The force
  *     commits it after all. This concerns only changes that F did not know to be committed.
  *  3. F has missed an earlier recovery, in which both went back.
+ *  4. F has missed a split or merge that gave some of its keys to P. P then has only F's committed changes of those
+ *     keys, so it may lack its half of a transaction that a deposed leader has appended.
  *
  * Going back removes whole revisions. A group that loses its part of a commit therefore takes its partners with it.
  */
@@ -74,14 +76,15 @@ static int64_t horizon_of(const struct group_state *forced)
 static int64_t agreed_until(const struct group_state *forced, int64_t horizon, const struct group_state *other)
 {
     static const struct ledger_partner nothing = {0};
+    int64_t certain = MIN(forced->closure.certain, horizon);
     if (forced->closure.lacks_ledger || !other->has_ledger) { /* any later revision may have been shared */
-        return other->revision > horizon && !other->serves_none ? horizon : INT64_MAX;
+        return MAX(other->revision, horizon) > certain && !other->serves_none ? certain : INT64_MAX;
     }
     const struct ledger_partner *ours = ledger_find(&forced->ledger, other->group);
     const struct ledger_partner *theirs = ledger_find(&other->ledger, forced->group);
     ours = ours != NULL ? ours : &nothing;
     theirs = theirs != NULL ? theirs : &nothing;
-    int64_t until = theirs->moved_revision > horizon ? horizon : ledger_partner_free_until(theirs, horizon);
+    int64_t until = theirs->moved_revision > horizon ? certain : ledger_partner_free_until(theirs, horizon);
     if (!ledger_partner_has(theirs, ledger_partner_last(ours))) {
         int64_t shared = ledger_partner_last(theirs) < ledger_partner_last(ours) ? ledger_partner_last(theirs) : 0;
         until = MIN(ledger_partner_free_until(ours, MAX(forced->closure.certain, shared)), until);

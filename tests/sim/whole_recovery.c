@@ -226,6 +226,18 @@ static void follow_plan(struct cluster *c)
     r->asked.force = true;
 }
 
+/* Whether the group goes on from a survivor, but the plan gives the key to another group. */
+static bool is_surplus(const struct whole_recovery *r, uint32_t group, uint32_t key)
+{
+    for (size_t i = 0; r->plan != NULL && i < r->plan->n_groups; i++) {
+        const Holdfast__V1__RecoveredGroup *g = r->plan->groups[i];
+        if (g->group == group && g->source == HOLDFAST__V1__RECOVERED_GROUP__SOURCE__SURVIVOR) {
+            return r->plan->n_groups > 1 && (g->partition[0] == '\0' || (keys_in(g) >> key & 1) == 0);
+        }
+    }
+    return false;
+}
+
 void whole_recovery_row(struct whole *w, uint32_t group, struct whole_row *row, bool is_new)
 {
     const struct whole_recovery *r = w->recovery;
@@ -234,6 +246,9 @@ void whole_recovery_row(struct whole *w, uint32_t group, struct whole_row *row, 
     }
     if (!is_new && row->lost_in == group) { /* the survivor has finished the transaction that it was prepared for */
         row->lost_after = 0;
+    } else if (is_new && change_revision(row->change) <= r->marked && is_surplus(r, group, row->key)) {
+        row->found_after = row->lost_after = r->marked; /* uncommitted before a split, so no read ever sees it */
+        row->lost_in = UINT32_MAX;
     } else if (is_new && (r->marked_keys >> row->key & 1) != 0 && change_revision(row->change) <= r->marked) {
         row->found_after = r->marked;
     }

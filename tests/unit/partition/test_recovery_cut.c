@@ -134,6 +134,29 @@ static void without_a_ledger_all_later_changes_go(void)
     end();
 }
 
+static void without_a_ledger_uncertain_changes_go(void)
+{
+    begin();
+    states[1].revision = 20;
+    states[1].has_ledger = false;
+    group_state_force(&states[1], 10);
+    CU_ASSERT_EQUAL(recovery_find_cut(states, GROUPS).revision, 10);
+    CU_ASSERT_EQUAL(going_back(), 1U << 1);
+    end();
+}
+
+/* Revision 20 may have written keys on both sides of the split, and group 2 never got it. */
+static void uncertain_changes_go_after_a_missed_split(void)
+{
+    begin();
+    states[1].revision = 20;
+    group_state_force(&states[1], 10);
+    states[2].revision = ledger_partner_of(&states[2].ledger, 1)->moved_revision = 30;
+    CU_ASSERT_EQUAL(recovery_find_cut(states, GROUPS).revision, 10);
+    CU_ASSERT_EQUAL(going_back(), 1U << 1 | 1U << 2);
+    end();
+}
+
 static void a_state_is_decoded_only_if_it_is_whole(void)
 {
     struct buffer encoded = {0};
@@ -162,4 +185,5 @@ SUITE("recovery_cut", TEST(a_ledger_never_overlooks_a_commit),
       TEST(a_survivor_with_every_transaction_takes_nobody_back),
       TEST(a_missing_part_takes_back_the_partners_of_partners), TEST(a_prepared_survivor_finishes_what_was_decided),
       TEST(a_decision_that_was_never_committed_is_undone), TEST(without_a_ledger_all_later_changes_go),
+      TEST(without_a_ledger_uncertain_changes_go), TEST(uncertain_changes_go_after_a_missed_split),
       TEST(a_state_is_decoded_only_if_it_is_whole))
