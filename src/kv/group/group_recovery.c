@@ -224,6 +224,19 @@ static enum err force(struct kv *kv, const struct recovery_step *s)
     return clock.size > 0 ? users_jump(kv, reader_u64(&clock)) : OK;
 }
 
+static enum err fit(struct kv *kv, const struct recovery_step *s, uint64_t map_version, enum err *refusal)
+{
+    uint64_t version_before = kv->ranges.map_version;
+    kv->closure.fence = kv->present + 1;
+    enum err error = group_transfer_fit(kv, s, map_version, refusal);
+    /* A survivor that has missed a split or merge gives its keys away late. Their watchers would continue in the other
+     * group at the present revision, and skip what that group has written meanwhile. */
+    if (kv->closure.is_forced && kv->ranges.map_version != version_before) {
+        hide_events_before(kv, kv->revision + 1);
+    }
+    return error;
+}
+
 static void open_group(struct kv *kv)
 {
     const struct closure before = kv->closure;
@@ -303,8 +316,7 @@ enum err group_recovery_apply(struct kv *kv, const struct command *c, struct res
         error = force(kv, &s);
         break;
     case RECOVERY_FIT:
-        kv->closure.fence = kv->present + 1;
-        error = group_transfer_fit(kv, &s, (uint64_t)c->number, refusal);
+        error = fit(kv, &s, (uint64_t)c->number, refusal);
         break;
     case RECOVERY_CLOSE:
         error = close_group(kv, s.revision, refusal);
