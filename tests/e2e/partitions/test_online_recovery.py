@@ -7,7 +7,7 @@ import pathlib
 import time
 import unittest
 
-from harness import archive, bank, cluster as e2e, ctl, groups, released, secured, users, watching
+from harness import archive, bank, cluster as e2e, ctl, groups, odd_machine, proxies, released, secured, users, watching
 from harness.kv_calls import ALL, call, grant, keys_of, puts, refusal
 
 # Group 0 keeps its quorum without n4 and n5, and so do "a" and "t". "m" is left with n3.
@@ -242,6 +242,91 @@ class Recoveries(unittest.TestCase):
             alice.log_in("alice").put("shared/1", "2")
             self.assertEqual(alice.range("alice/1").kvs[0].value, b"1")
             self.assertEqual(users.refusal(alice.put, "z", "3"), users.DENIED)
+
+    def test_the_survivor_has_missed_changes_of_users(self):
+        one, two, three = cluster = self.start(e2e.Cluster(3, extra=groups.listed(["m"])))
+        password = pathlib.Path(cluster.directory, "password")
+        password.write_text(users.password("root"), encoding="ascii")
+        root, alice = (self.enterContext(users.User(one.client_address)) for _ in range(2))
+        root.add("alice")
+        root.enable()
+        alice.log_in("alice").put("alice/1", "1")
+        alice.range("alice/1")
+        kill(one)
+        with users.User(two.client_address) as lost:
+            e2e.wait_until(lambda: lost.log_in("root"), "the others have a leader")
+            lost.add("zoe")
+            token = e2e.wait_until(lambda: lost.log_in("zoe").put("zoe/1", "lost") and lost.token, "zoe writes")
+        kill(two, three)
+        one.start()
+        words = ("recover", "--force", "--user", "root", "--password-file", str(password))
+        e2e.wait_until(lambda: ctl.ctl(one.client_address, *words)[0] == 0, "the recovery succeeds", every_s=1)
+        alice.log_in("alice").put("alice/2", "2")
+        root.log_in("root").add("zoe")
+        with users.User(one.client_address, token) as zoe:
+            self.assertEqual(users.refusal(zoe.range, "zoe/1"), users.BAD_TOKEN, "the new user does not inherit the token")
+            self.assertEqual(zoe.log_in("zoe").range("zoe/1").count, 0)
+
+    def test_the_clock_of_the_survivor_is_a_year_behind(self):
+        """The survivor has also missed revisions, so neither its log nor its clock shows which ones were used."""
+        for extra in "", groups.listed(["m"]):
+            one, two, three = cluster = e2e.Cluster(3, extra=extra)
+            self.addCleanup(cluster.close)
+            machine = odd_machine.Machine(one)
+            cluster.start()
+            call(one.client, "KV/Txn", success=puts([b"a", b"m"], b"1"))
+            one.client.range(*ALL)
+            kill(one)
+            seen = max(e2e.wait_until(lambda two=two: two.client.put("a", "lost"), "a put").header.revision for _ in range(50))
+            kill(two, three)
+            machine.add(wall_s=-365 * 86400)
+            one.start()
+            e2e.wait_until(lambda one=one: ctl.ctl(one.client_address, "recover", "--force")[0] == 0, "the recovery succeeds", every_s=1)
+            self.assertEqual(values(one), {"a": "1", "m": "1"})
+            self.assertGreater(one.client.put("a", "2").header.revision, seen)
+            self.assertGreater(self.watch(one, "a", start_revision=seen + 1).take().compact_revision, 0)
+            cluster.close()
+
+    def test_through_a_load_balancer_and_a_node_that_has_just_joined(self):
+        """Each connection goes to another node."""
+        one, two, three, four, five = cluster = self.start_five()
+        self.rejoin(cluster, two)
+        e2e.wait_until(lambda: "5 voters now" in ctl.ctl(cluster.endpoints, "cluster", "status")[1], "all members vote again")
+        call(one.client, "KV/Txn", success=puts([b"a", b"m"], b"1"))
+        e2e.wait_until(lambda: three.client.range("m", serializable=True).count == 1, "n3 has the write")
+        kill(four, five)
+        balancer = proxies.Proxy("haproxy")
+        self.addCleanup(balancer.close)
+        servers = "".join(f"    server {node.name} {node.client_address}\n" for node in cluster)
+        balancer.start(f"listen store\n    bind {balancer.address}\n    timeout connect 5s\n    timeout client 60s\n"
+                       f"    timeout server 60s\n    balance roundrobin\n    option redispatch 1\n{servers}")
+        for _ in range(3):
+            code, out, err = ctl.ctl(balancer.address, "recover", "--plan")
+            self.assertEqual(code, 0, out + err)
+            self.assertRegex(out, "partition m .* from its replica on n3")
+        code, out, err = ctl.ctl(balancer.address, "recover", "--force")
+        self.assertEqual(code, 0, out + err)
+        self.assertEqual(values(two), {"a": "1", "m": "1"})
+
+    def test_an_encrypted_archive_is_refused_without_its_key(self):
+        cluster = archive.Archived(5, extra=PINNED % '"n5"')
+        key = os.path.join(cluster.directory, "key")
+        e2e.run(["age-keygen", "-o", key])
+        cluster.extra = cluster.extra[:-2] + f'encrypt_to = "{e2e.run(["age-keygen", "-y", key])[1].strip()}"; }};'
+        for node in cluster:
+            node.write_config()
+        one, _, _, _, five = self.start(cluster)
+        cluster.start_service(one)
+        cluster.wait_archived(one.client.put("m", "1").header.revision)
+        cluster.stop_services()
+        kill(five)
+        five.wipe()
+        five.start()
+        words = ("--force", "-f", one.config_path)
+        e2e.wait_until(lambda: self.recover(one, "--plan", *words[1:], "--identity-file", key), "the plan is accepted")
+        self.assertRegex(self.recover(one, *words, code=1), "cannot be used: .*identity.*Nothing was changed")
+        self.recover(one, *words, "--identity-file", key)
+        self.assertEqual(values(one), {"m": "1"})
 
     def test_the_lost_members_ran_the_previous_release(self):
         """The cluster is in the middle of a rolling upgrade, so its groups have no ledgers."""
