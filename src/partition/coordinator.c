@@ -493,6 +493,12 @@ uint32_t coordinator_group(const struct coordinator *c, size_t part)
     return c->members[part].group;
 }
 
+bool coordinator_has_finished(const struct coordinator *c, size_t part)
+{
+    ASSERT(part < c->count);
+    return c->members[part].finished;
+}
+
 bool coordinator_is_committed(const struct coordinator *c)
 {
     return c->decision.state == TWO_PHASE_COMMITTED;

@@ -215,6 +215,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case MULTI_STATE:
         MSG_FREE(a->state);
         a->state = (struct client_state *)m;
+        multi_commits_check_outages(a);
         start_jobs(a);
         return;
     }

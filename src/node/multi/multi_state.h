@@ -118,6 +118,8 @@ void multi_exports_free(struct multi_actor *a);
 /* RAFT_PROPOSE and CLIENT_RECOVER. The request moves. */
 void multi_commit_take(struct multi_actor *a, struct raft_propose *request);
 void multi_recover(struct multi_actor *a, const struct client_recover *m);
+/* Ends the commits that a recovery from a quorum loss must find unfinished. a->state must be set. */
+void multi_commits_check_outages(struct multi_actor *a);
 void multi_commits_free(struct multi_actor *a);
 
 /* ---- watches (multi_watch.h) --------------------------------------------------------------------------- */
