@@ -493,10 +493,10 @@ uint32_t coordinator_group(const struct coordinator *c, size_t part)
     return c->members[part].group;
 }
 
-bool coordinator_has_finished(const struct coordinator *c, size_t part)
+bool coordinator_is_confirmed(const struct coordinator *c, size_t part)
 {
     ASSERT(part < c->count);
-    return c->members[part].finished;
+    return coordinator_is_committed(c) && (part == 0 || c->members[part].finished);
 }
 
 bool coordinator_is_committed(const struct coordinator *c)

@@ -76,8 +76,8 @@ bool coordinator_decides_next(const struct coordinator *c);
 /* The groups in ascending order; part 0 decides. */
 size_t coordinator_group_count(const struct coordinator *c);
 uint32_t coordinator_group(const struct coordinator *c, size_t part);
-/* Whether the group of this part has confirmed its FINISH. */
-bool coordinator_has_finished(const struct coordinator *c, size_t part);
+/* Whether the group of this part has confirmed the commit, by its DECIDE or its FINISH. */
+bool coordinator_is_confirmed(const struct coordinator *c, size_t part);
 bool coordinator_is_committed(const struct coordinator *c);
 bool coordinator_is_over(const struct coordinator *c);
 

@@ -485,10 +485,10 @@ void multi_recover(struct multi_actor *a, const struct client_recover *m)
     propose_next(a, c);
 }
 
-static bool may_have_lost_a_finish(const struct multi_actor *a, const struct multi_commit *c)
+static bool may_have_lost_a_part(const struct multi_actor *a, const struct multi_commit *c)
 {
-    for (size_t i = 0; coordinator_is_committed(c->coordinator) && i < coordinator_group_count(c->coordinator); i++) {
-        if (coordinator_has_finished(c->coordinator, i) &&
+    for (size_t i = 0; i < coordinator_group_count(c->coordinator); i++) {
+        if (coordinator_is_confirmed(c->coordinator, i) &&
             unavailable_for(&a->routes, a->state, coordinator_group(c->coordinator, i), GROUP_NEED_LEADER)) {
             return true;
         }
@@ -497,12 +497,13 @@ static bool may_have_lost_a_finish(const struct multi_actor *a, const struct mul
 }
 
 /*
- * A group that is down may go on from a survivor which lacks a confirmed FINISH. The plan of that recovery counts on
- * the decider's record, so no DONE may drop it:
+ * A group that is down may go on without a part that it has confirmed. The plan of that recovery sees only what the
+ * groups have, so a coordinator that knows more would spoil it:
  *  1. Group 3 confirms FINISH, and the coordinator waits for group 2.
  *  2. Both lose their quorum. The survivor of group 3 is still prepared.
  *  3. The recovery revives group 2, the coordinator proposes DONE, and group 3 can no longer learn the decision.
- * So such a coordinator ends. The decider's leader starts another one, which sends every FINISH again.
+ * Likewise, a late FINISH could commit a decision that the decider has lost. So such a coordinator ends. The leader of
+ * an unfinished group starts another one, which asks the decider and sends every FINISH again.
  */
 void multi_commits_check_outages(struct multi_actor *a)
 {
@@ -511,7 +512,7 @@ void multi_commits_check_outages(struct multi_actor *a)
     }
     for (struct multi_commit *c = LIST_FIRST(&a->commits), *next = NULL; c != NULL; c = next) {
         next = LIST_NEXT(c, of_all);
-        if (!may_have_lost_a_finish(a, c)) {
+        if (!may_have_lost_a_part(a, c)) {
             continue;
         }
         if (c->request != NULL) {
