@@ -259,7 +259,8 @@ enum err group_transfer_apply(struct kv *kv, struct view encoded, struct result 
     if (transfer_step_decode(encoded, &s) != OK || !kv->at || (s.kind > TRANSFER_END && !is_import(&s)) ||
         s.compact_revision > kv->present) {
         *refusal = ERR_MALFORMED;
-    } else if (s.id < t->id) {
+    } else if (s.id < t->id || (kv->closure.is_forced && s.kind != TRANSFER_DROP)) {
+        /* A survivor may lack earlier steps. A late END would make it give up rows that RECOVERY_FIT must adopt. */
         *refusal = ERR_ABORTED;
     } else if (!is_import(&s) && kv_prepared(kv) != 0) {
         *refusal = ERR_PREPARED;
