@@ -290,9 +290,10 @@ bool kv_unfinished_commit(const struct kv *kv, struct kv_commit *out);
 struct group_state;
 void kv_group_state(const struct kv *kv, uint32_t group, struct group_state *out);
 /* As kv_group_state, for the state after these further entries. It changes nothing. kv.db must have all that was
- * applied. It stops early at an entry that needs the earlier ones in kv.db. Returns OK or a fatal store error. */
+ * applied. It stops early at an entry that needs the earlier ones in kv.db. *map gets a copy of kv_map as of
+ * that state. Returns OK or a fatal store error. */
 MUST_USE enum err kv_group_state_after(struct kv *kv, uint32_t group, const struct entries *tail,
-                                       struct group_state *out);
+                                       struct group_state *out, struct bytes *map);
 
 int64_t kv_revision(const struct kv *kv);
 /* kv.db holds every change up to this revision; newer ones are in memory. */

@@ -62,7 +62,7 @@ struct replica_report {
     struct revision_past past;
     int64_t applied_revision;
     struct group_state state; /* Without a leader: as it would be after the whole log */
-    struct bytes map;         /* encoded; empty: not newer than that of the order */
+    struct bytes map;         /* encoded, as of `state`; may be empty unless it is newer than that of the order */
 };
 
 void replica_report_free(struct replica_report *r);

@@ -56,7 +56,8 @@ static bool needs_flush_before(const struct kv *trial, const struct entry *e)
 }
 
 /* A second state machine applies the entries. It shares the reader, and none of its batches is ever sealed. */
-enum err kv_group_state_after(struct kv *kv, uint32_t group, const struct entries *tail, struct group_state *out)
+enum err kv_group_state_after(struct kv *kv, uint32_t group, const struct entries *tail, struct group_state *out,
+                              struct bytes *map)
 {
     ASSERT(kv->open_entries == 0 && kv->sealed_number == 0);
     struct kv_meta *meta = mem_alloc(sizeof(*meta));
@@ -76,6 +77,7 @@ enum err kv_group_state_after(struct kv *kv, uint32_t group, const struct entrie
     }
     if (error == OK) {
         kv_group_state(trial, group, out);
+        *map = bytes_copy(kv_map(trial));
     }
     trial->reader = NULL;
     kv_destroy(&trial);

@@ -13,9 +13,12 @@ void replica_survey_answer(struct kv *kv, const struct node_actors *links, struc
     }
     if (m->tail == NULL) {
         kv_group_state(kv, links->group, &r->state);
+        if (links->group == GROUP_DEFAULT && kv_map_version(kv) > m->order.map_version) {
+            r->map = bytes_copy(kv_map(kv));
+        }
     } else {
         ASSERT(kv_applied_index(kv) == m->tail_after); /* later entries come after this message */
-        enum err error = kv_group_state_after(kv, links->group, m->tail, &r->state);
+        enum err error = kv_group_state_after(kv, links->group, m->tail, &r->state, &r->map);
         if (error != OK) {
             apply_fail(kv, links, error, "survey");
         }
@@ -25,8 +28,5 @@ void replica_survey_answer(struct kv *kv, const struct node_actors *links, struc
     r->past = (struct revision_past){.revision = MAX(kv_bound(kv), r->state.revision),
                                      .marked_revision = kv_marked_revision(kv),
                                      .marked_ms = kv_marked_ms(kv)};
-    if (links->group == GROUP_DEFAULT && kv_map_version(kv) > m->order.map_version) {
-        r->map = bytes_copy(kv_map(kv));
-    }
     recovery_call_answer(links, m, REPORT_FOUND);
 }

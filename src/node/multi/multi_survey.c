@@ -135,15 +135,16 @@ static bool fails_for_silence(struct multi_actor *a, struct surveyor *s, const s
     return false;
 }
 
-static void adopt_newest_map(struct surveyor *s)
+/* Only the best replica counts. A force commits its whole log, and discards the uncommitted maps of the others. */
+static void adopt_map(struct surveyor *s)
 {
-    for (const struct replica_report *r = s->reports; r < s->reports + s->report_count; r++) {
-        struct partition_map map = {0};
-        if (r->map.size > 0 && partition_map_decode(bytes_view(&r->map), &map) == OK && map.version > s->map.version) {
-            partition_map_move(&map, &s->map);
-        }
-        partition_map_free(&map);
+    const struct replica_report *best = recovery_best_replica(s->reports, s->report_count);
+    struct partition_map map = {0};
+    if (best->map.size > 0 && partition_map_decode(bytes_view(&best->map), &map) == OK &&
+        map.version > s->map.version) {
+        partition_map_move(&map, &s->map);
     }
+    partition_map_free(&map);
 }
 
 /* GROUP_DEFAULT: all are done. */
@@ -169,10 +170,12 @@ static void on_all_reports(struct multi_actor *a, struct surveyor *s)
             return;
         }
         members = &best->configuration;
-        adopt_newest_map(s);
     }
     if (ask_members(a, s, members, group) || fails_for_silence(a, s, members)) {
         return;
+    }
+    if (group == GROUP_DEFAULT) {
+        adopt_map(s);
     }
     recovery_plan_add(&s->plan, group, s->reports, s->report_count);
     free_reports(s);
