@@ -121,7 +121,8 @@ SIM_FIXED_ITEMS = $(foreach k,10 19 28 37,$(call sim_item,--scenario $(k)/45)) $
     $(call sim_item,--scenario disaster_hits_a_split_or_merge --seed 840064) $(call sim_item,--scenario disaster_at_random --seed 840049) \
     $(call sim_item,--scenario disaster_leaves_a_lagging_survivor --seed 840093) \
     $(call sim_item,--scenario disaster_leaves_no_replica --seed 850167) \
-    $(call sim_item,--scenario disaster_hits_a_split_or_merge --seed 860329) $(call sim_item,--scenario disaster_at_random --seed 860319)
+    $(call sim_item,--scenario disaster_hits_a_split_or_merge --seed 860329) $(call sim_item,--scenario disaster_at_random --seed 860319) \
+    $(call sim_item,--scenario disaster_at_random --seed 870225)
 # The seeds of part $(1), if each part has $(2)
 part_seeds = --seeds $$(($(1) * $(2) - $(2) + 1))-$$(($(1) * $(2)))
 SIM_LONG_ITEMS = $(foreach k,$(call in_half,2 3 4 5 6 7 8 9),$(call sim_item,--scenario $(k)/9)) $(call sim_item,--fresh 8) \

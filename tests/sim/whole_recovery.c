@@ -278,9 +278,6 @@ static void go_back(struct cluster *c, uint32_t group, int64_t cut, int64_t clos
         *retreat = (struct retreat){.group = group, .cut = cut, .closed = closed};
     }
     retreat->cut = MIN(cut, retreat->cut);
-    for (size_t i = 0; i < r->plan->n_groups; i++) {
-        retreat->keys |= r->plan->groups[i]->group == group ? keys_in(r->plan->groups[i]) : 0;
-    }
 }
 
 static void on_step(struct cluster *c, uint32_t group, const struct entry *e)
@@ -306,6 +303,9 @@ static void on_step(struct cluster *c, uint32_t group, const struct entry *e)
         w->compacted = MAX(at.revision, w->compacted);
     }
     if (step.kind == RECOVERY_OPEN && retreat != NULL) {
+        /* Not the keys of the plan, because a split or merge of healthy groups may have ended since. */
+        const struct partition *p = partition_map_of_group(&w->map, group);
+        retreat->keys = p != NULL ? keys_between(bytes_view(&p->from), bytes_view(&p->to)) : 0;
         retreat->opened = at.revision;
     }
 }
