@@ -120,26 +120,40 @@ class PurgeWithoutAllReplicas(Purge):
 
 class PurgeOfALaggingReplica(unittest.TestCase):
     def test_it_waits_for_the_compaction_that_group_0_has(self):
-        """p1 has no quorum, so n2 learns of the compaction there only after n3 is back."""
-        cluster = e2e.Cluster(3, extra=PurgeWithoutAllReplicas.extra.replace('"n2"', '"n2", "n3"'))
+        """n2 misses a compaction. It returns while p1 has no quorum, so it gets p1's compaction only after n3 is back."""
+        cluster = e2e.Cluster(5, extra=PurgeWithoutAllReplicas.extra.replace('"n2"', '"n2", "n3", "n4"'))
         self.addCleanup(cluster.close)
         node = cluster.start()["n2"]
         groups.at_rest(node, 1)
-        client = self.enterContext(User(node.client_address))
-        client.put("z", "SECRET")
-        client.put("z", "new")
-        revision = client.put("a", "new").header.revision
+
+        def files_with_secret():
+            return [path for path in pathlib.Path(node.data_dir).glob("group-*/kv-*") if b"SECRET" in path.read_bytes()]
+
+        node.client.put("z", "SECRET")
+        node.client.put("z", "new")
+        revision = node.client.put("a", "new").header.revision
+        e2e.wait_until(files_with_secret, "n2 has flushed the old value")
+        node.terminate()
+        other = self.enterContext(User(cluster["n1"].client_address))
+        compaction = other.rpc.CompactionRequest(revision=revision)
+
+        def compact():
+            error = refusal(other.call, "/etcdserverpb.KV/Compact", compaction, other.rpc.CompactionResponse)
+            return error is None or "has been compacted" in error
+
+        e2e.wait_until(compact, "the other nodes compact")
         cluster["n3"].terminate()
-        cluster.leader()
-        compaction = client.rpc.CompactionRequest(revision=revision)
-        self.assertIsNotNone(refusal(client.call, "/etcdserverpb.KV/Compact", compaction, client.rpc.CompactionResponse))
+        cluster["n4"].terminate()
+        node.start()
+        client = self.enterContext(User(node.client_address))
+        e2e.wait_until(lambda: "compacted" in (refusal(client.range, "a", revision=1) or ""), "group 0 is compacted at n2")
         defrag = client.begin("/etcdserverpb.Maintenance/Defragment", client.rpc.DefragmentRequest(),
                               client.rpc.DefragmentResponse)
         node.wait_log("kv.db defragmented")
+        self.assertTrue(files_with_secret())
         cluster["n3"].start()
         defrag.result()
-        files = pathlib.Path(node.data_dir).glob("group-*/kv-*")
-        self.assertEqual([path for path in files if b"SECRET" in path.read_bytes()], [])
+        self.assertEqual(files_with_secret(), [])
 
 
 if __name__ == "__main__":
