@@ -14,6 +14,11 @@ from harness.users import User, refusal
 SIZES = (30, 500, 2100, 4300, 7000, 8500, 30000)
 
 
+def files_with(dead, nodes):
+    files = [path for node in nodes for path in pathlib.Path(node.data_dir).glob("group-*/kv-*")]
+    return [path for path in files if dead.search(path.read_bytes())]
+
+
 class Purge(unittest.TestCase):
     extra = ""
 
@@ -60,10 +65,6 @@ class Purge(unittest.TestCase):
                 revision = self.client.put(f"{prefix}/{n}/kept", "new").header.revision
         return re.compile(b"|".join([b"SECRET", *map(re.escape, hashes)])), revision
 
-    def files_with(self, dead):
-        files = [path for node in self.cluster for path in pathlib.Path(node.data_dir).glob("group-*/kv-*")]
-        return [path for path in files if dead.search(path.read_bytes())]
-
     def test_a_snapshot_needs_neither_physical_nor_defrag(self):
         dead, revision = self.bury()
         self.ctl("compact", str(revision))
@@ -72,13 +73,13 @@ class Purge(unittest.TestCase):
     def test_defrag_purges_all_members_while_they_write(self):
         dead, revision = self.bury()
         self.ctl("compact", str(revision), "--physical")
-        self.assertTrue(self.files_with(dead))
+        self.assertTrue(files_with(dead, self.cluster))
         node = self.cluster["n1"]
         with acknowledged.writing(node, acknowledged.Writer([node], 0, "a/busy", 0, keys=1, value_bytes=3000)) as writer:
             answer = json.loads(self.ctl("defrag", "-o", "json"))
         self.assertEqual(writer.errors, [])
         self.assertEqual([member["result"] for member in answer["members"]], ["done"] * 3)
-        self.assertEqual(self.files_with(dead), [])
+        self.assertEqual(files_with(dead, self.cluster), [])
         self.cluster["n2"].kill9()
         self.cluster["n2"].start()
         self.cluster.wait_healthy()
@@ -125,20 +126,15 @@ class PurgeOfALaggingReplica(unittest.TestCase):
         self.addCleanup(cluster.close)
         node = cluster.start()["n2"]
         groups.at_rest(node, 1)
-
-        def files_with_secret():
-            return [path for path in pathlib.Path(node.data_dir).glob("group-*/kv-*") if b"SECRET" in path.read_bytes()]
-
+        dead = re.compile(b"SECRET")
         node.client.put("z", "SECRET")
         node.client.put("z", "new")
         revision = node.client.put("a", "new").header.revision
-        e2e.wait_until(files_with_secret, "n2 has flushed the old value")
+        e2e.wait_until(lambda: files_with(dead, [node]), "n2 has flushed the old value")
         node.terminate()
-        other = self.enterContext(User(cluster["n1"].client_address))
-        compaction = other.rpc.CompactionRequest(revision=revision)
 
         def compact():
-            error = refusal(other.call, "/etcdserverpb.KV/Compact", compaction, other.rpc.CompactionResponse)
+            error = refusal(call, cluster["n1"].client, "KV/Compact", "Compaction", revision=revision)
             return error is None or "has been compacted" in error
 
         e2e.wait_until(compact, "the other nodes compact")
@@ -150,10 +146,10 @@ class PurgeOfALaggingReplica(unittest.TestCase):
         defrag = client.begin("/etcdserverpb.Maintenance/Defragment", client.rpc.DefragmentRequest(),
                               client.rpc.DefragmentResponse)
         node.wait_log("kv.db defragmented")
-        self.assertTrue(files_with_secret())
+        self.assertTrue(files_with(dead, [node]))
         cluster["n3"].start()
         defrag.result()
-        self.assertEqual(files_with_secret(), [])
+        self.assertEqual(files_with(dead, [node]), [])
 
 
 if __name__ == "__main__":
