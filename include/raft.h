@@ -165,6 +165,7 @@ struct raft_message {
         uint64_t offered_index;   /* the leader's log is durable up to here (early_commit.c) */
         uint64_t sequencer_term;  /* the sender was in no later term of group 0 (node/consensus/raft_confirm.c) */
         uint64_t others_revision; /* as in struct sequence_answer (partition/sequencer.h) */
+        uint64_t backlog_us;      /* RAFT_CHECK without a chunk (node/consensus/raft_apply_lag.h) */
     };
     struct bytes chunk; /* owned; at most SNAPSHOT_CHUNK_BYTES_MAX */
     bool done;
@@ -281,6 +282,9 @@ struct raft_event {
              * ERR_OVERLOAD, or ERR_LEADER_CHANGED while leadership is being handed over (propose again when
              * status.transfer_target is 0 or there is a new leader). */
             const struct entries *commands;
+            /* The owner's pointer to `commands`, or NULL. The core may take the block instead of copying it, and then
+             * sets that pointer to NULL. */
+            struct entries **offered;
             enum err error;
         } propose;
         struct {

@@ -115,8 +115,12 @@ static void append(struct raft *r, const struct entry *e)
 }
 
 /* Fig. 2, receiver 3 and 4: delete entries that conflict, append new ones. */
-static void take_entries(struct raft *r, const struct entries *block)
+static void take_entries(struct raft *r, struct entries **entries)
 {
+    const struct entries *block = *entries;
+    if (block->first_index == r->log.last_index + 1) {
+        raft_log_adopt(&r->log, entries);
+    }
     for (size_t i = 0; i < block->count; i++) {
         const struct entry *e = &block->items[i];
         if (e->index <= r->log.trimmed_index) {
@@ -177,7 +181,7 @@ static bool contradicts_committed(const struct raft *r, const struct raft_messag
     return contradicts;
 }
 
-void follower_on_append(struct raft *r, const struct raft_message *m)
+void follower_on_append(struct raft *r, struct raft_message *m)
 {
     if (!is_well_formed(m)) {
         return;
@@ -196,10 +200,10 @@ void follower_on_append(struct raft *r, const struct raft_message *m)
         refuse_conflict(r, m);
         return;
     }
-    uint64_t last_new = m->prev_log_index;
-    if (m->entries != NULL) {
-        take_entries(r, m->entries);
-        last_new = entries_last_index(m->entries);
+    bool has_entries = m->entries != NULL;
+    uint64_t last_new = has_entries ? entries_last_index(m->entries) : m->prev_log_index;
+    if (has_entries) {
+        take_entries(r, &m->entries);
     }
     r->matched_index = raft_max(r->matched_index, last_new);
     cluster_time_heard(r, m->cluster_time_us);
@@ -220,7 +224,7 @@ void follower_on_append(struct raft *r, const struct raft_message *m)
      * while. */
     bool silent = r->now_us >= r->last_reply_us + r->heartbeat_us / 2;
     bool repeated = last_new <= r->acked_match_index;
-    bool needs_no_answer = m->entries == NULL ? offer_news || (commit_news && repeated) : !repeated;
+    bool needs_no_answer = !has_entries ? offer_news || (commit_news && repeated) : !repeated;
     if (!needs_no_answer || silent || m->read_round > r->reply_round) {
         r->reply_due = true;
     }

@@ -256,7 +256,7 @@ static void received_old(struct raft *r, const struct raft_message *m)
     }
 }
 
-static void received(struct raft *r, const struct raft_message *m, struct raft_effects *out)
+static void received(struct raft *r, struct raft_message *m, struct raft_effects *out)
 {
     if (m->to != r->id || m->from == r->id || m->from == 0) {
         return; /* meant for a former member id, or invalid */

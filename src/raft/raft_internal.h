@@ -69,6 +69,7 @@ struct log_chunk {
     size_t count;
     size_t data_used, data_size;
     uint8_t *data;
+    struct entries *block; /* has the data instead (raft_log_adopt); otherwise NULL */
     struct log_item items[LOG_CHUNK_ITEMS];
 };
 
@@ -127,6 +128,9 @@ struct raft_log {
 
 void raft_log_init(struct raft_log *log, const struct raft_boot *boot);
 void raft_log_release(struct raft_log *log);
+/* Call it before appending all entries of the block, in order. If the block is large, the log takes it instead of
+ * copying their data, and sets *block to NULL. The block stays readable until its entries leave the log's memory. */
+void raft_log_adopt(struct raft_log *log, struct entries **block);
 /* Copies *e to the end; its index must be last_index + 1, its term not below the last one. */
 void raft_log_append(struct raft_log *log, const struct entry *e);
 /* Drops entries >= from. */
@@ -476,7 +480,7 @@ bool election_is_sticky(struct raft *r, const struct raft_message *m);
 /* ---- follower.c -------------------------------------------------------------------------------------- */
 
 /* An append of the current term. The entries stay the caller's. */
-void follower_on_append(struct raft *r, const struct raft_message *m);
+void follower_on_append(struct raft *r, struct raft_message *m);
 void follower_refuse_old_term(struct raft *r, const struct raft_message *m);
 void follower_forget_leader(struct raft *r);
 /* FLUSH: acknowledge what is durable and matches the leader's log. */

@@ -5,7 +5,7 @@
  *
  * Terms are kept as runs (first index, term). A log of millions of entries has as many runs as it had leaders, so the
  * term of any entry is known without reading the disk. Entries are kept in chunks of one allocation each, and their
- * data is copied once. Each entry has a running sum of bytes, so the size of any range is one subtraction.
+ * data is copied at most once. Each entry has a running sum of bytes, so the size of any range is one subtraction.
  *
  * Every persist remembers the last index that it makes durable. Truncating the log lowers this index in all persists
  * under way. So when the write of a truncated entry completes, it does not count for the entry that replaced it (trap
@@ -87,6 +87,7 @@ static struct log_chunk *chunk_at(const struct raft_log *log, size_t position)
 static void chunk_free(struct log_chunk *chunk)
 {
     mem_free(chunk->data);
+    entries_free(&chunk->block);
     mem_free(chunk);
 }
 
@@ -101,8 +102,9 @@ static struct log_chunk *chunk_add(struct raft_log *log, uint64_t first_index, s
     chunk->first_index = first_index;
     chunk->count = 0;
     chunk->data_used = 0;
-    chunk->data_size = data_bytes > LOG_CHUNK_DATA_BYTES ? data_bytes : LOG_CHUNK_DATA_BYTES;
-    chunk->data = mem_alloc(chunk->data_size);
+    chunk->data_size = data_bytes;
+    chunk->data = mem_alloc(data_bytes);
+    chunk->block = NULL;
     log->chunks[log->chunk_start + log->chunk_count++] = chunk;
     return chunk;
 }
@@ -250,22 +252,49 @@ uint64_t raft_log_bytes_after(const struct raft_log *log, uint64_t index)
     return log->appended_bytes - above.appended_bytes + (above.index - index) * entry_bytes;
 }
 
+void raft_log_adopt(struct raft_log *log, struct entries **block)
+{
+    if ((*block)->bytes >= LOG_CHUNK_DATA_BYTES && (*block)->count <= LOG_CHUNK_ITEMS) {
+        chunk_add(log, log->last_index + 1, 0)->block = *block;
+        *block = NULL;
+    }
+}
+
+static bool is_next_of_block(const struct log_chunk *chunk, const struct entry *e)
+{
+    return chunk != NULL && chunk->block != NULL && chunk->count < chunk->block->count &&
+           e->data.data == chunk->block->items[chunk->count].data.data;
+}
+
+static bool has_room(const struct log_chunk *chunk, size_t data_bytes)
+{
+    return chunk != NULL && chunk->block == NULL && chunk->count < LOG_CHUNK_ITEMS &&
+           chunk->data_size - chunk->data_used >= data_bytes;
+}
+
+static struct view chunk_copy(struct log_chunk *chunk, struct view data)
+{
+    uint8_t *copy = chunk->data + chunk->data_used;
+    if (data.size > 0) {
+        memcpy(copy, data.data, data.size);
+    }
+    chunk->data_used += data.size;
+    return view_of(copy, data.size);
+}
+
 void raft_log_append(struct raft_log *log, const struct entry *e)
 {
     ASSERT(e->index == log->last_index + 1);
     ASSERT(e->term >= raft_log_last_term(log));
     struct log_chunk *chunk = log->chunk_count > 0 ? chunk_at(log, log->chunk_count - 1) : NULL;
-    if (chunk == NULL || chunk->count == LOG_CHUNK_ITEMS || chunk->data_size - chunk->data_used < e->data.size) {
-        chunk = chunk_add(log, e->index, e->data.size);
+    if (!is_next_of_block(chunk, e) && !has_room(chunk, e->data.size)) {
+        ASSERT(chunk == NULL || chunk->count > 0);
+        chunk = chunk_add(log, e->index, raft_max(e->data.size, LOG_CHUNK_DATA_BYTES));
     }
     struct log_item *item = &chunk->items[chunk->count];
     item->entry = *e;
-    item->entry.data.data = chunk->data + chunk->data_used;
-    if (e->data.size > 0) {
-        memcpy(chunk->data + chunk->data_used, e->data.data, e->data.size);
-    }
+    item->entry.data = chunk->block != NULL ? e->data : chunk_copy(chunk, e->data);
     item->end_bytes = end_bytes_at(log, log->last_index) + e->data.size + ENTRY_OVERHEAD;
-    chunk->data_used += e->data.size;
     chunk->count++;
     runs_append(log, e->index, e->term);
     log->last_index = e->index;
@@ -282,7 +311,7 @@ void raft_log_truncate(struct raft_log *log, uint64_t from)
             size_t keep = (size_t)(from - chunk->first_index);
             if (keep < chunk->count) {
                 const uint8_t *end = chunk->items[keep].entry.data.data;
-                chunk->data_used = (size_t)(end - chunk->data);
+                chunk->data_used = chunk->block != NULL ? 0 : (size_t)(end - chunk->data);
                 chunk->count = keep;
             }
             break;

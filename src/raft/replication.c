@@ -221,6 +221,10 @@ void replication_propose(struct raft *r, struct raft_event *event)
         event->propose.error = ERR_OVERLOAD;
         return;
     }
+    if (event->propose.offered != NULL) {
+        ASSERT(*event->propose.offered == commands);
+        raft_log_adopt(&r->log, event->propose.offered);
+    }
     for (size_t i = 0; i < commands->count; i++) {
         struct entry e = commands->items[i];
         ASSERT(e.type == ENTRY_COMMAND);

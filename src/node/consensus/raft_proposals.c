@@ -65,23 +65,24 @@ static void note_proposed(struct raft_actor *a, uint64_t term, size_t count)
     }
 }
 
-enum err raft_proposals_append(struct raft_actor *a, struct entries *block, uint64_t now_us)
+enum err raft_proposals_append(struct raft_actor *a, struct entries **block, uint64_t now_us)
 {
     uint64_t stamp_us = raft_stamp_us(a->core, now_us);
     enum err error = raft_renewals_append(a, stamp_us, now_us);
     if (error != OK) {
         return error;
     }
-    for (size_t i = 0; i < block->count; i++) {
-        command_stamp(entries_data(block, i), block->items[i].data.size, stamp_us);
+    for (size_t i = 0; i < (*block)->count; i++) {
+        command_stamp(entries_data(*block, i), (*block)->items[i].data.size, stamp_us);
     }
     struct raft_event event = {.type = RAFT_EVENT_PROPOSE, .now_us = now_us};
-    event.propose.commands = block;
+    event.propose.commands = *block;
+    event.propose.offered = block;
     raft_actor_step(a, &event);
     return event.propose.error;
 }
 
-/* Append the block to this leader's log. In a partitioned cluster it first waits for revisions; then it moves, and
+/* Append the block to this leader's log. In a partitioned cluster it first waits for revisions. If the block moves,
  * *block is NULL.
  * forward: the message that brought it; NULL: it is of this node. */
 static enum err append(struct raft_actor *a, struct entries **block, const struct raft_message *forward,
@@ -91,7 +92,7 @@ static enum err append(struct raft_actor *a, struct entries **block, const struc
     if (raft_revisions_wanted(*block)) {
         return raft_revisions_hold(a, block, forward);
     }
-    return raft_proposals_append(a, *block, now_us);
+    return raft_proposals_append(a, block, now_us);
 }
 
 enum err raft_proposals_append_own(struct raft_actor *a, const struct command *command, uint64_t now_us)
@@ -104,7 +105,7 @@ enum err raft_proposals_append_own(struct raft_actor *a, const struct command *c
         const struct entry e = {.index = 1, .type = ENTRY_COMMAND, .data = bytes_view(&data)};
         struct entries *block = entries_create(1, data.size);
         entries_add(block, &e);
-        error = raft_proposals_append(a, block, now_us);
+        error = raft_proposals_append(a, &block, now_us);
         entries_free(&block);
     }
     bytes_free(&data);
@@ -210,6 +211,22 @@ void raft_proposals_add(struct entries *block, const struct entry *e)
     entries_add(block, &next);
 }
 
+/* Whether the block is numbered as by raft_proposals_add. */
+static bool is_proposal(const struct entries *block)
+{
+    return block->first_index == 1 && block->items[block->count - 1].term == 0;
+}
+
+/* Returns a block for the commands of `all`, which has the first `count` of them already. */
+static struct entries *begin_copy(const struct entries *all, size_t count)
+{
+    struct entries *block = entries_create(all->count, all->bytes);
+    for (size_t i = 0; i < count; i++) {
+        raft_proposals_add(block, &all->items[i]);
+    }
+    return block;
+}
+
 /* Another node forwarded commands. Append them if this node leads in the term in which they were sent. */
 void raft_proposals_forward(struct raft_actor *a, struct raft_message *message, uint64_t now_us)
 {
@@ -220,24 +237,32 @@ void raft_proposals_forward(struct raft_actor *a, struct raft_message *message, 
     struct raft_status status;
     raft_status(a->core, &status);
     bool leads = status.role == RAFT_LEADER && status.current_term == message->term;
-    struct entries *fresh = entries_create(all->count, all->bytes);
-    struct entries *newer = entries_create(all->count, all->bytes); /* commands that may not be used now */
+    struct entries *fresh = is_proposal(all) ? NULL : begin_copy(all, 0); /* NULL: all of them, so far */
+    struct entries *newer = NULL;                                         /* commands that may not be used now */
     enum err newer_refusal = ERR_NOT_AGREED;
     for (size_t i = 0; i < all->count; i++) {
         const struct entry *e = &all->items[i];
         /* A command that this version cannot read must not enter the log, because no node of this version could apply
          * it. */
         bool readable = e->data.size > 0 && e->data.data[0] <= COMMAND_FORMAT;
-        if (e->type != ENTRY_COMMAND || !readable || !request_filter_take(&a->filter, e->origin, e->request_id)) {
-            continue;
+        bool is_new = e->type == ENTRY_COMMAND && readable && request_filter_take(&a->filter, e->origin, e->request_id);
+        enum err use = is_new && leads ? may_use(a, command_feature_level(e->data), now_us) : OK;
+        if (!is_new || use != OK) {
+            fresh = fresh != NULL ? fresh : begin_copy(all, i);
+        } else if (fresh != NULL) {
+            raft_proposals_add(fresh, e);
         }
-        enum err use = leads ? may_use(a, command_feature_level(e->data), now_us) : OK;
         if (use != OK) {
             newer_refusal = use;
+            newer = newer != NULL ? newer : begin_copy(all, 0);
+            raft_proposals_add(newer, e);
         }
-        raft_proposals_add(use == OK ? fresh : newer, e);
     }
-    if (newer->count > 0) {
+    if (fresh == NULL) {
+        fresh = all;
+        message->entries = NULL;
+    }
+    if (newer != NULL) {
         raft_proposals_give_back(a, message->from, message->term, &newer, newer_refusal);
     }
     if (fresh->count > 0) {
@@ -246,7 +271,6 @@ void raft_proposals_forward(struct raft_actor *a, struct raft_message *message, 
             raft_proposals_give_back(a, message->from, message->term, &fresh, error);
         }
     }
-    entries_free(&newer);
     entries_free(&fresh);
 }
 

@@ -381,13 +381,14 @@ static int64_t append_write(struct raft_actor *a, struct held_write *write, int6
             command_set_revision(entries_data(write->block, i), data.size, count > 0 ? revision : revision + 1);
         }
     }
-    enum err error = write->block->count > 0 ? raft_proposals_append(a, write->block, now_us) : OK;
+    bool has_commands = write->block->count > 0, hurries = is_shared(write->block);
+    enum err error = has_commands ? raft_proposals_append(a, &write->block, now_us) : OK;
     if (error != OK) {
         refuse_write(a, write, error);
-    } else if (write->block->count > 0) {
+    } else if (has_commands) {
         pending_writes_add(&a->revisions.pending, before);
     }
-    if (error == OK && is_shared(write->block)) {
+    if (error == OK && hurries) {
         raft_actor_step(a, &(struct raft_event){.type = RAFT_EVENT_HURRY, .now_us = now_us});
     }
     entries_free(&write->block);

@@ -229,8 +229,8 @@ void raft_proposals_flush_leader_only(struct raft_actor *a, uint64_t now_us);
 void raft_proposals_forward(struct raft_actor *a, struct raft_message *message, uint64_t now_us);
 void raft_proposals_refused(struct raft_actor *a, const struct raft_message *message, uint64_t now_us);
 /* Append the block to this leader's log, stamped with cluster time. ERR_OVERLOAD, ERR_NOT_LEADER, ERR_NO_LEADER,
- * ERR_LEADER_CHANGED: nothing was appended. */
-enum err raft_proposals_append(struct raft_actor *a, struct entries *block, uint64_t now_us);
+ * ERR_LEADER_CHANGED: nothing was appended. Otherwise the block may have moved, and then *block is NULL. */
+enum err raft_proposals_append(struct raft_actor *a, struct entries **block, uint64_t now_us);
 /* Copy a command to the end of a block that is not in the log yet. */
 void raft_proposals_add(struct entries *block, const struct entry *e);
 /* Send commands that `to` forwarded in this term back to it. Takes the block. */

@@ -319,7 +319,47 @@ static void it_agrees_with_a_plain_array(void)
     mem_free(m);
 }
 
-SUITE("raft: log", TEST(terms_are_found_by_runs), TEST(completions_count_for_what_they_wrote),
-      TEST(unwritten_entries_are_cut_in_memory_only), TEST(the_lowest_cut_is_told),
-      TEST(budgets_take_what_fits_and_at_least_one), TEST(applied_entries_are_evicted),
+/* Appends three entries as a block. Returns whether the log has taken it. */
+static bool append_block(struct raft_log *log, size_t entry_bytes)
+{
+    uint8_t *data = mem_zalloc(entry_bytes);
+    struct entries *block = entries_create(3, 3 * entry_bytes);
+    for (uint64_t i = 1; i <= 3; i++) {
+        entries_add(block,
+                    &(struct entry){.index = log->last_index + i, .term = 1, .data = view_of(data, entry_bytes)});
+    }
+    mem_free(data);
+    const struct entry *items = block->items;
+    raft_log_adopt(log, &block);
+    bool is_taken = block == NULL;
+    for (size_t i = 0; i < 3; i++) {
+        raft_log_append(log, &items[i]);
+        CU_ASSERT_EQUAL(raft_log_entry(log, log->last_index)->data.data == items[i].data.data, is_taken);
+    }
+    entries_free(&block);
+    raft_log_check(log);
+    return is_taken;
+}
+
+static void large_blocks_are_not_copied(void)
+{
+    struct raft_boot boot = empty_boot();
+    struct raft_log log;
+    raft_log_init(&log, &boot);
+    CU_ASSERT_FALSE(append_block(&log, 10));
+    CU_ASSERT_TRUE(append_block(&log, LOG_CHUNK_DATA_BYTES));
+    raft_log_truncate(&log, 5); /* within the block */
+    append(&log, 2, 0);
+    append(&log, 2, 7);
+    raft_log_check(&log);
+    struct entries *slice = raft_log_slice(&log, 4, 6);
+    CU_ASSERT_EQUAL(slice->bytes, LOG_CHUNK_DATA_BYTES + 7 + 3 * ENTRY_OVERHEAD);
+    CU_ASSERT_EQUAL(slice->items[2].data.data[6], 2);
+    entries_free(&slice);
+    raft_log_release(&log);
+}
+
+SUITE("raft: log", TEST(large_blocks_are_not_copied), TEST(terms_are_found_by_runs),
+      TEST(completions_count_for_what_they_wrote), TEST(unwritten_entries_are_cut_in_memory_only),
+      TEST(the_lowest_cut_is_told), TEST(budgets_take_what_fits_and_at_least_one), TEST(applied_entries_are_evicted),
       TEST(trimming_keeps_terms_right), TEST(a_start_takes_up_what_the_disk_had), TEST(it_agrees_with_a_plain_array))
