@@ -12,9 +12,10 @@
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define WAL_BYTES_MAX (UINT64_C(240) << 20)
 #define SLICE_PAGES   ((2 << 20) / DB_PAGE_BYTES) /* of a checkpoint; clients wait for each slice */
-/* With more blocks in use than these, a member lags, and the checkpoint is not postponed. The same number of free
- * blocks stays for the next writes. */
-#define REUSED_BLOCKS_MAX ((48 << 20) / DB_PAGE_BYTES)
+/* With more blocks in use than these, a member lags, and the checkpoint is not postponed. A slow kv.db alone
+ * retains several batches. */
+#define REUSED_BLOCKS_MAX ((120 << 20) / DB_PAGE_BYTES)
+#define FREE_BLOCKS_KEPT  ((48 << 20) / DB_PAGE_BYTES) /* for the next writes */
 /*
  * The checkpoint is not postponed either after more new blocks than these. It needs disk space for them, and the
  * reserve file (space.c) has only that much.
@@ -24,6 +25,7 @@
 #define WAL_BYTES_MAX     (UINT64_C(512) << 10)
 #define SLICE_PAGES       1
 #define REUSED_BLOCKS_MAX 24
+#define FREE_BLOCKS_KEPT  24
 #define NEW_BLOCKS_MAX    8
 #endif
 
@@ -70,7 +72,7 @@ enum err log_db_restart_wal(struct log_db *db)
 enum err log_db_give_back(struct log_db *db, bool scarce, bool *more)
 {
     struct log_blocks *b = &db->entries.blocks;
-    size_t kept = scarce ? DB_VACUUM_SCARCE_MIN : REUSED_BLOCKS_MAX;
+    size_t kept = scarce ? DB_VACUUM_SCARCE_MIN : FREE_BLOCKS_KEPT;
     size_t slice = scarce ? DB_VACUUM_SCARCE_MIN : DB_VACUUM_PAGES_MAX;
     enum err error = scarce && b->free_count > kept ? log_db_restart_wal(db) : OK;
     if (error != OK && error != ERR_DISK_FULL) {
