@@ -68,14 +68,16 @@ struct kv_frozen {
     bool is_wiped; /* set by the reader: remains of deleted rows read as zeros (src/store/sqlite/page_wipe.h) */
 };
 
+struct disk_usage;
 struct kv_writer;
 /* Freezes the committed data in a slot that is not in use. ERR_BUSY_FILE, ERR_DISK_FULL, ERR_IO, ERR_CORRUPT. If the
  * writer itself has failed, its next call reports that. */
 MUST_USE enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t slot, struct kv_frozen *out);
 /* Stops saving pages; harmless if the slot is not in use. A snapshot stays readable if the writer is closed instead. */
 void kv_writer_thaw(struct kv_writer *w, uint32_t slot);
-/* While the disk is short of space, a snapshot fails with ERR_DISK_FULL if it needs more than a few saved pages. */
-void kv_writer_set_scarce(struct kv_writer *w, bool scarce);
+/* Call it after each freeze, and regularly while the disk is tight. A snapshot fails with ERR_DISK_FULL before its saved
+ * pages make the disk short of space. If the disk is short already, it may save a few. */
+void kv_writer_limit_saved_pages(struct kv_writer *w, const struct disk_usage *disk);
 
 struct kv_snapshot_facts {
     uint64_t applied_index, applied_term;
@@ -83,6 +85,7 @@ struct kv_snapshot_facts {
     uint64_t unknown_leases; /* named by keys of kv_merged_fill; they end a second after a restore */
     uint64_t bytes;          /* of the file */
     uint64_t verified_bytes; /* grows with each slice of the verification, to roughly `bytes` */
+    uint64_t saved_bytes;    /* the size of the writer's file of saved pages, as of the last read or verification */
     bool verified;           /* all rows are intact. Until then, no receiver may get the end of the file */
     bool sums_differ;        /* `history` may have a stale row that `current` hides, so an export could be wrong */
     bool has_checksums;

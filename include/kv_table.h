@@ -196,7 +196,11 @@ struct kv_compact_bounds {
     uint64_t window_max, look_rows, rows_max;
 };
 void kv_writer_set_compact_bounds(struct kv_writer *w, const struct kv_compact_bounds *bounds);
-/* Whether a compaction has rows left to remove. */
+/* While compaction is deferred, dead rows may take up a part of the table, which makes deleting them cheaper. */
+void kv_writer_defer_compaction(struct kv_writer *w, bool defers);
+/* Whether a compaction may have rows left to remove. */
+bool kv_writer_has_dead_rows(const struct kv_writer *w);
+/* The same, without the work that is deferred. */
 bool kv_writer_compacting(const struct kv_writer *w);
 /* Whether the last batch has left some of its share of compaction to slices. Run them before the next batch. */
 bool kv_writer_owes_compaction(const struct kv_writer *w);

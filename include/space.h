@@ -20,6 +20,12 @@ struct disk_usage {
     uint64_t free_inodes;
 };
 
+/* How large the saved pages of a snapshot may get, which take saved_bytes now. The rest of the room is for clients. */
+static inline uint64_t space_for_saved_pages(uint64_t room_bytes, uint64_t saved_bytes)
+{
+    return room_bytes / 4 * 3 + saved_bytes / 4 * 3;
+}
+
 /* Writes to open files still work then, so this does not set `low`. */
 static inline bool space_lacks_inodes(const struct disk_usage *usage)
 {

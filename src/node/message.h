@@ -403,8 +403,9 @@ struct raft_applied {
     uint64_t index;
     uint64_t cluster_time_us; /* the greatest time stamp in the applied entries; 0: none */
     uint64_t lease_count;
-    uint64_t used_bytes; /* of kv.db, up to a second old; 0 in group 0 */
-    int64_t revision;    /* of the store */
+    uint64_t used_bytes;       /* of kv.db, up to a second old; 0 in group 0 */
+    int64_t revision;          /* of the store */
+    uint64_t backlog_until_us; /* when the pace will have let all waiting entries through; 0: none waits for it */
     struct digests digests;
 };
 
@@ -467,7 +468,7 @@ struct group_reports {
 };
 
 /* space -> raft (RAFT_SPACE): the usage of the disk, after each measurement. log and flush get it as LOG_SPACE and
- * FLUSH_SPACE, but only when usage.low changes. */
+ * FLUSH_SPACE, but less often (service/space_actor.h). */
 struct raft_space {
     struct msg base;
     uint32_t group;
@@ -950,6 +951,7 @@ struct flush_hold {
     struct msg base;
     uint32_t group;
     int64_t revision;
+    bool is_awaited; /* a client waits until compacted rows are deleted, so that must not be deferred */
 };
 
 /* apply -> flush: remove all remains of deleted rows from kv.db. The message comes back as APPLY_PURGED, and only then
@@ -1088,6 +1090,7 @@ struct snapshot_chunk {
     /* On the receiving node: store.repairs_per_day if the table in use may be emptied to make space, otherwise 0. */
     uint32_t repairs_per_day;
     uint64_t verified_bytes; /* on the sending node, while it waits for the verification; otherwise 0 */
+    uint64_t saved_bytes;    /* on the sending node: the saved pages of the snapshot */
     /* If `done`: the digest of the whole file, and no part of it. Empty: the sender waits, but is alive. */
     struct bytes content;
     bool done;

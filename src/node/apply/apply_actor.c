@@ -53,6 +53,7 @@ struct waiting_snapshot {
 /* The answer to a physical compaction. It waits until the rows are deleted from kv.db. */
 struct waiting_compaction {
     uint64_t request_id;
+    uint64_t index; /* of its entry */
     struct result *result;
 };
 
@@ -71,8 +72,10 @@ struct apply_actor {
 
     struct waiting_block *blocks; /* waiting to be applied, in order */
     size_t block_first, block_count, block_capacity;
-    size_t entry_at; /* next entry of the first block */
+    size_t entry_at;                       /* next entry of the first block */
+    uint64_t waiting_count, waiting_bytes; /* of the entries from there on */
     struct apply_pace pace;
+    uint64_t backlog_until_us; /* as in the last RAFT_APPLIED */
     struct cold_entries cold;
     uint64_t turn_until_us; /* by the stopwatch; 0: no turn has begun since the last flush handler */
     bool is_flush_behind;   /* entries have waited for the last batch, so the next one is due at once */
@@ -82,6 +85,7 @@ struct apply_actor {
     struct waiting_snapshot *snapshots; /* in the order in which they came, which is the order of their indexes */
     size_t snapshot_count, snapshot_capacity;
     int64_t held_revision;  /* as in the last FLUSH_HOLD; INT64_MAX: none */
+    bool is_awaited;        /* as in the last FLUSH_HOLD */
     uint64_t sealed_index;  /* last index in the batch that was sent to flush last */
     uint64_t sealed_us;     /* when that batch was sent */
     uint64_t flushed_index; /* kv.db holds everything up to here */
@@ -142,14 +146,36 @@ static void tell_outcome(struct apply_actor *a, uint32_t kind, const uint64_t *t
     }
 }
 
-/* A request for a snapshot waits for entries that are not in a batch yet. */
-static bool snapshot_waits(const struct apply_actor *a)
+/* A request for a snapshot or a physical compaction waits for entries that are not in a batch yet. */
+static bool request_waits(const struct apply_actor *a)
 {
-    return a->snapshot_count > 0 && a->sealed_index < a->snapshots[a->snapshot_count - 1].index;
+    return (a->snapshot_count > 0 && a->sealed_index < a->snapshots[a->snapshot_count - 1].index) ||
+           (a->compaction_count > 0 && a->sealed_index < a->compactions[a->compaction_count - 1].index);
 }
 
-/* Tell flush which revision reads and watchers still need. Called before each batch, because a batch may compact that
- * revision. */
+/* A purge and a client's copy of the file wait until the rows of this compaction are deleted. The copy does not wait
+ * for the rows that a long read holds, because a backup matters more. */
+static int64_t awaited_compaction(const struct apply_actor *a, const struct waiting_snapshot *s)
+{
+    const struct snapshot_request *r = s->request;
+    if (r->purges) {
+        return MAX(s->compact_revision, r->compact_revision);
+    }
+    bool is_copy = r->snapshot && r->member == 0 && r->fill_id == 0 && !snapshot_request_is_export(r);
+    return is_copy ? MIN(s->compact_revision, a->held_revision) : 0;
+}
+
+static bool is_compaction_awaited(const struct apply_actor *a)
+{
+    bool is_awaited = a->compaction_count > 0;
+    for (size_t i = 0; i < a->snapshot_count; i++) {
+        is_awaited = is_awaited || awaited_compaction(a, &a->snapshots[i]) > a->compacted_revision;
+    }
+    return is_awaited;
+}
+
+/* Tells flush which revision reads and watchers still need, and whether clients wait for compaction. Called before each
+ * batch, because a batch may compact that revision. */
 static void hold_rows(struct apply_actor *a)
 {
     int64_t held = kv_held_revision(a->kv);
@@ -159,13 +185,14 @@ static void hold_rows(struct apply_actor *a)
     if (held >= kv_compact_revision(a->kv)) {
         held = INT64_MAX; /* it is not compacted, so flush keeps its rows anyway */
     }
-    if (held == a->held_revision) {
+    bool is_awaited = is_compaction_awaited(a);
+    if (held == a->held_revision && is_awaited == a->is_awaited) {
         return;
     }
-    a->held_revision = held;
     struct flush_hold *m = MSG_NEW(struct flush_hold, FLUSH_HOLD, NULL);
     m->group = a->links->group;
-    m->revision = held;
+    m->revision = a->held_revision = held;
+    m->is_awaited = a->is_awaited = is_awaited;
     ACTOR_SEND(a->flush, m);
 }
 
@@ -177,7 +204,7 @@ static void adapt_batches(struct apply_actor *a, uint64_t took_us, uint64_t chan
         kv_set_batch_changes(a->kv, mem_cut(batch_changes(changes, pages), cut), mem_cut(BATCH_PAGES, cut));
     }
     if (a->adapts_age) {
-        kv_set_batch_age(a->kv, batch_age_us(took_us));
+        kv_set_batch_age(a->kv, batch_age_us(took_us, pages));
     }
 }
 
@@ -208,7 +235,7 @@ static void take_logged(struct apply_actor *a, uint64_t sequence)
 static void seal_if_due(struct apply_actor *a, uint64_t now_us)
 {
     bool watchers_wait = kv_committed_revision(a->kv) < a->watchers.seal_through;
-    bool due = kv_should_seal(a->kv, now_us) || snapshot_waits(a) || watchers_wait || a->is_flush_behind || a->stopping;
+    bool due = kv_should_seal(a->kv, now_us) || request_waits(a) || watchers_wait || a->is_flush_behind || a->stopping;
     if (a->installing || !due) {
         return;
     }
@@ -257,7 +284,8 @@ static void wait_for_compaction(struct apply_actor *a, uint64_t request_id, stru
     applied->request_id = request_id;
     answer_send(a->links, request_id, &applied->base);
     ARRAY_RESERVE(a->compactions, a->compaction_capacity, a->compaction_count + 1);
-    a->compactions[a->compaction_count++] = (struct waiting_compaction){.request_id = request_id, .result = *result};
+    a->compactions[a->compaction_count++] =
+        (struct waiting_compaction){.request_id = request_id, .index = kv_applied_index(a->kv), .result = *result};
     *result = NULL;
 }
 
@@ -426,6 +454,8 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
                 kv_prefetch(a->kv, &block->entries->items[a->entry_at], block->entries->count - a->entry_at);
             }
             const struct entry *e = &block->entries->items[a->entry_at++];
+            a->waiting_count--;
+            a->waiting_bytes -= e->data.size;
             if (e->index <= kv_applied_index(a->kv)) {
                 continue; /* the installed snapshot contains it */
             }
@@ -494,24 +524,17 @@ static void take_block(struct apply_actor *a, struct apply_entries *block, uint6
 {
     ASSERT(block->entries != NULL && block->entries->count > 0);
     a->taken_sequence = MAX(a->taken_sequence, block->sequence);
+    a->waiting_count += block->entries->count;
+    a->waiting_bytes += block->entries->bytes - block->entries->count * ENTRY_OVERHEAD;
     QUEUE_RESERVE(a->blocks, a->block_first, a->block_count, a->block_capacity);
     a->blocks[a->block_first + a->block_count++] = (struct waiting_block){.message = block, .arrived_us = now_us};
 }
 
 /* ---- requests for snapshots ----------------------------------------------------------------------- */
 
-/* A purge and a client's copy of the file also wait until the compacted rows are deleted. The copy does not wait for
- * the rows that a long read holds, because a backup matters more. */
 static bool is_ready(const struct apply_actor *a, const struct waiting_snapshot *s)
 {
-    const struct snapshot_request *r = s->request;
-    int64_t needed = 0;
-    if (r->purges) {
-        needed = MAX(s->compact_revision, r->compact_revision);
-    } else if (r->snapshot && r->member == 0 && r->fill_id == 0 && !snapshot_request_is_export(r)) {
-        needed = MIN(s->compact_revision, a->held_revision);
-    }
-    return s->index <= a->flushed_index && needed <= a->compacted_revision;
+    return s->index <= a->flushed_index && awaited_compaction(a, s) <= a->compacted_revision;
 }
 
 /* Passes the requests that are ready to the snapshot actor, or starts a purge for them. */
@@ -606,6 +629,7 @@ static void begin_install(struct apply_actor *a, struct install *m)
         MSG_FREE(a->blocks[a->block_first + i].message);
     }
     a->block_first = a->block_count = a->entry_at = 0;
+    a->waiting_count = a->waiting_bytes = 0;
     MSG_FREE(a->unlogged); /* it is for the old table */
     /* Reads that were begun use a revision of the old table, which may be compacted in the new one. */
     reads_hold(&a->reads, ERR_LEADER_CHANGED);
@@ -968,7 +992,8 @@ static void flush(void *self, uint64_t now_us)
     tell_sequencer_state(a);
     tell_times(a);
     uint64_t applied = kv_applied_index(a->kv);
-    if (applied != a->applied_reported && !a->installing) {
+    uint64_t backlog_until_us = apply_pace_drained_us(&a->pace, a->waiting_count, a->waiting_bytes, now_us);
+    if ((applied != a->applied_reported || backlog_until_us != a->backlog_until_us) && !a->installing) {
         struct raft_applied *report = MSG_NEW(struct raft_applied, RAFT_APPLIED, NULL);
         report->group = a->links->group;
         report->index = applied;
@@ -976,6 +1001,7 @@ static void flush(void *self, uint64_t now_us)
         report->lease_count = kv_lease_count(a->kv);
         report->used_bytes = used_bytes_lately(a, now_us);
         report->revision = kv_revision(a->kv);
+        report->backlog_until_us = a->backlog_until_us = backlog_until_us;
         report->digests = *kv_digests(a->kv);
         struct kv_commit change;
         report->decider =
@@ -1020,6 +1046,7 @@ static void rest(void *self)
 {
     struct apply_actor *a = self;
     kv_release_idle(a->kv);
+    adapt_batches(a, 0, 0, 0); /* the last batch says nothing about the next one */
 }
 
 /* The runner calls flush next, which completes deletions, seals the last batches and ends the actor. */

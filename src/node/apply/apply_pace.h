@@ -7,9 +7,9 @@
  * overlay's free memory is spread over twice the time that the batch is expected to take. The fuller the overlay, the
  * lower the rate. A load that kv.db keeps up with stays below that rate.
  *
- * Pacing slows only this node's clients, so it holds no entry for longer than APPLY_PACE_WAIT_MAX_US. By then the
- * leader has noticed the lag and slows all clients (raft_apply_lag.h). If the overlay fills up before that,
- * apply stalls until the batch is written.
+ * Pacing slows only this node's clients, so the leader is told of the backlog, and slows all clients
+ * (raft_apply_lag.h). No entry is held for longer than APPLY_PACE_WAIT_MAX_US. If the overlay fills up, apply stalls
+ * until the batch is written.
  */
 #ifndef HOLDFAST_NODE_APPLY_PACE_H
 #define HOLDFAST_NODE_APPLY_PACE_H
@@ -29,6 +29,7 @@
 struct apply_pace {
     uint64_t batch_us; /* from sealing a batch until it is on disk */
     uint64_t unpaid_bytes;
+    uint64_t step_us, step_bytes; /* the cost and size of the last step */
     struct pacer pacer;
 };
 
@@ -61,7 +62,20 @@ static inline void apply_pace_step(struct apply_pace *p, uint64_t free_bytes, ui
     uint64_t cost_us = span_us * p->unpaid_bytes / (free_bytes + p->unpaid_bytes);
     const struct pacer_limits limits = {.credit_us = span_us / 8, .debt_us = APPLY_PACE_WAIT_MAX_US};
     pacer_charge_ns(&p->pacer, cost_us * 1000, limits, now_us);
+    p->step_us = cost_us;
+    p->step_bytes = p->unpaid_bytes;
     p->unpaid_bytes = 0;
+}
+
+/* When entries of this total size will all be applied, if the rate stays. 0: the pace holds none back. */
+static inline uint64_t apply_pace_drained_us(const struct apply_pace *p, uint64_t entry_count, uint64_t entry_bytes,
+                                             uint64_t now_us)
+{
+    if (entry_count == 0 || pacer_due_us(&p->pacer) <= now_us) {
+        return 0;
+    }
+    uint64_t bytes = APPLY_PACE_ENTRY_BYTES * entry_count + 2 * entry_bytes;
+    return pacer_due_us(&p->pacer) + bytes * p->step_us / p->step_bytes;
 }
 
 #endif

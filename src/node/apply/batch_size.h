@@ -2,7 +2,7 @@
 /* batch_size.h: when a batch goes to kv.db, if the operator has not set kv.flush_interval_ms or kv.flush_changes_max.
  *
  * In a large store each changed key is on a page of its own, and the flush actor would write all the time. In a larger
- * batch more keys share a page. So the age follows the time that the last batch took. The number of changes follows the
+ * batch more keys share a page. So the age follows the time and the pages of the last batch. The number of changes follows the
  * pages that it wrote, because these take memory, and room in the WAL. If the clients begin to write scattered keys,
  * the misses of the key cache end the batch early (kv_limits.batch_misses_max). */
 #ifndef HOLDFAST_APPLY_BATCH_SIZE_H
@@ -14,16 +14,20 @@
 #define BATCH_AGE_MAX_US UINT64_C(3000000)
 #define BATCH_AGE_FACTOR 8
 
+/* After a batch of so many pages, the next one waits nearly as long as it may, so that more changes share a page. */
+#define BATCH_BUSY_PAGES  100
+#define BATCH_BUSY_AGE_US UINT64_C(2500000) /* leaves time to write it within BATCH_AGE_MAX_US */
+
 #define BATCH_CHANGES_MIN UINT64_C(20000)
 #define BATCH_CHANGES_MAX UINT64_C(60000)
 #define BATCH_PAGES       BATCH_CHANGES_MIN /* as many as the smallest batch writes if no two keys share a page */
 
 /* Returns the greatest age of the next batch. took_us is the time from sealing the last batch until it was on the
  * disk. */
-static inline uint64_t batch_age_us(uint64_t took_us)
+static inline uint64_t batch_age_us(uint64_t took_us, uint64_t pages)
 {
-    uint64_t age_us = took_us * BATCH_AGE_FACTOR;
-    return age_us < BATCH_AGE_MIN_US ? BATCH_AGE_MIN_US : MIN(age_us, BATCH_AGE_MAX_US);
+    uint64_t least_us = pages >= BATCH_BUSY_PAGES ? BATCH_BUSY_AGE_US : BATCH_AGE_MIN_US;
+    return MIN(MAX(took_us * BATCH_AGE_FACTOR, least_us), BATCH_AGE_MAX_US);
 }
 
 /* Returns how many changes the next batch may have, from the changes and the written pages of the last one. */

@@ -10,7 +10,7 @@
  *
  *  - Compaction deletes the rows of compacted revisions. SQLite uses the pages that become free for new rows.
  *    Under load most of this work is part of the batches (store/kv/kv_compact.h), and the slices they owe have no
- *    pauses.
+ *    pauses. A busy table defers it, unless a client waits for it or the disk is short of space.
  *  - Rows that were written before the file had checksums get theirs.
  *  - When more pages are free than in use, they are returned to the file system. When the disk is short of space, all
  *    free pages are returned, at once.
@@ -38,9 +38,15 @@
 #include <string.h>
 
 #define FLUSH_RETRY_US (100 * UINT64_C(1000)) /* after a stall */
-#define FLUSH_QUIET_US (250 * UINT64_C(1000)) /* without a write: time for a checkpoint and for free pages */
-/* A postponed checkpoint waits this long for the next batch. */
+#define FLUSH_QUIET_US (250 * UINT64_C(1000)) /* without a write: time to return free pages */
+/* Without a batch for so long, the table is idle. Until then, checkpoints and compaction wait for more work. */
 #define FLUSH_NEXT_BATCH_US (BATCH_AGE_MAX_US + FLUSH_QUIET_US)
+#define FLUSH_DEFER_MAX_US  UINT64_C(120000000) /* then a sweep of compaction is finished, however busy the table is */
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define FLUSH_BUSY_PAGES BATCH_BUSY_PAGES /* written by the batch of a busy table */
+#else                                     /* the simulator: small batches */
+#define FLUSH_BUSY_PAGES 8
+#endif
 
 /* Background work takes at most this share of the time, and pauses a little longer after each slice. */
 #define FLUSH_SLICE_PERCENT  25
@@ -65,16 +71,20 @@ struct flush_actor {
     bool stall_reported, wal_dirty;
     uint64_t retry_at_us; /* nothing is written before this time */
     uint64_t quiet_at_us;
+    uint64_t checkpoint_at_us; /* if wal_dirty */
     uint64_t readers_until_us; /* the end of the current or last futile wait for readers; 0: they are not in the way */
     struct histogram commit_us, changes;
 
     struct flush_purge *purge; /* NULL: none is wanted */
     uint64_t purge_slice_at_us;
 
-    uint64_t slice_at_us; /* when the next slice of background work may run */
-    bool scarce;          /* the disk is short of space */
-    bool may_give_back;   /* pages may have become free since the last look */
+    uint64_t slice_at_us;   /* when the next slice of background work may run */
+    struct disk_usage disk; /* as in the last FLUSH_SPACE */
+    bool may_give_back;     /* pages may have become free since the last look */
     bool last_slice_compacted;
+    uint64_t busy_until_us;
+    uint64_t swept_us;          /* when compaction last advanced, or had nothing to do */
+    bool is_awaited;            /* as in FLUSH_HOLD */
     bool has_checksums;         /* as raft knows it */
     int64_t compacted_reported; /* revision of the last APPLY_COMPACTED */
 };
@@ -148,7 +158,7 @@ static void freeze(struct flush_actor *a, struct snapshot_frozen *m)
     if (m->error != OK) {
         maintain(a, true); /* invariant 3, if the error was in kv.db itself */
     }
-    kv_writer_set_scarce(a->writer, a->scarce);
+    kv_writer_limit_saved_pages(a->writer, &a->disk);
     m->base.kind = SNAPSHOT_FROZEN;
     ACTOR_SEND(a->links->snapshot, m);
 }
@@ -171,15 +181,16 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     }
     case FLUSH_HOLD:
         kv_writer_hold(a->writer, ((const struct flush_hold *)m)->revision);
+        a->is_awaited = ((const struct flush_hold *)m)->is_awaited;
         break;
     case FLUSH_INSTALL:
         ASSERT(a->install == NULL);
         a->install = (struct install *)m;
         return;
     case FLUSH_SPACE:
-        a->scarce = ((const struct raft_space *)m)->usage.low;
-        a->may_give_back = a->may_give_back || a->scarce;
-        kv_writer_set_scarce(a->writer, a->scarce);
+        a->disk = ((const struct raft_space *)m)->usage;
+        a->may_give_back = a->may_give_back || a->disk.low;
+        kv_writer_limit_saved_pages(a->writer, &a->disk);
         break;
     case FLUSH_FREEZE:
         freeze(a, (struct snapshot_frozen *)m);
@@ -229,7 +240,7 @@ static void report_stall(struct flush_actor *a, enum err error)
 /* Checksums make rows longer, so they wait while the disk is short of space. */
 static bool adds_checksums(const struct flush_actor *a)
 {
-    return kv_writer_lacks_checksums(a->writer) && !a->scarce;
+    return kv_writer_lacks_checksums(a->writer) && !a->disk.low;
 }
 
 /* A batch counts as a slice of compaction. So a busy node leaves that work to the batches, where it is cheaper. */
@@ -266,11 +277,15 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
         report_written(a, a->waiting[written]);
         MSG_FREE(a->waiting[written]);
         written++;
+        if (kv_writer_commit_pages(a->writer) >= FLUSH_BUSY_PAGES) {
+            a->busy_until_us = MAX(now_us, actor_stopwatch_us()) + FLUSH_NEXT_BATCH_US;
+        }
         maintain(a, false);
         postpone_slices(a, actor_stopwatch_us() - begun_us, now_us);
         a->wal_dirty = true;
         a->may_give_back = true;
-        a->quiet_at_us = now_us + (kv_writer_postpones_checkpoint(a->writer) ? FLUSH_NEXT_BATCH_US : FLUSH_QUIET_US);
+        a->quiet_at_us = now_us + FLUSH_QUIET_US;
+        a->checkpoint_at_us = now_us + FLUSH_NEXT_BATCH_US;
     }
     for (size_t i = written; i < a->waiting_count; i++) {
         a->waiting[i - written] = a->waiting[i];
@@ -279,6 +294,24 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
 }
 
 /* ---- compaction and checksums --------------------------------------------------------------------- */
+
+/* Compaction is deferred before this time. While the table is copied, each page that it changes would be saved. */
+static uint64_t deferred_until_us(const struct flush_actor *a)
+{
+    if (a->is_awaited || a->disk.low) {
+        return 0;
+    }
+    uint64_t latest_us = a->swept_us + FLUSH_DEFER_MAX_US;
+    return kv_writer_is_being_copied(a->writer) ? latest_us : MIN(a->busy_until_us, latest_us);
+}
+
+static void defer_compaction(struct flush_actor *a, uint64_t now_us)
+{
+    if (!kv_writer_has_dead_rows(a->writer) || kv_writer_compacted(a->writer) != a->compacted_reported) {
+        a->swept_us = now_us;
+    }
+    kv_writer_defer_compaction(a->writer, now_us < deferred_until_us(a));
+}
 
 static void report_compacted(struct flush_actor *a)
 {
@@ -335,6 +368,7 @@ static bool work_some(struct flush_actor *a, uint64_t now_us)
     a->wal_dirty = true;
     a->may_give_back = true;
     a->quiet_at_us = a->slice_at_us + FLUSH_QUIET_US;
+    a->checkpoint_at_us = MAX(a->checkpoint_at_us, a->quiet_at_us);
     return true;
 }
 
@@ -343,17 +377,17 @@ static bool work_some(struct flush_actor *a, uint64_t now_us)
 /* When to return the next slice of free pages. Compaction goes first, because it frees more pages. */
 static uint64_t give_back_at_us(const struct flush_actor *a)
 {
-    if (!a->may_give_back || a->waiting_count > 0 || kv_writer_compacting(a->writer)) {
+    if (!a->may_give_back || a->waiting_count > 0 || kv_writer_has_dead_rows(a->writer)) {
         return UINT64_MAX;
     }
-    return a->scarce || a->quiet_at_us < a->slice_at_us ? a->slice_at_us : a->quiet_at_us;
+    return a->disk.low || a->quiet_at_us < a->slice_at_us ? a->slice_at_us : a->quiet_at_us;
 }
 
 static void give_back_some(struct flush_actor *a, uint64_t now_us)
 {
     bool more = false;
     uint64_t start_us = actor_stopwatch_us();
-    enum err error = kv_writer_give_back(a->writer, a->scarce, &more);
+    enum err error = kv_writer_give_back(a->writer, a->disk.low, &more);
     if (is_stall(error)) {
         a->slice_at_us = now_us + FLUSH_RETRY_US;
         return;
@@ -465,8 +499,10 @@ static void run_slices(struct flush_actor *a, uint64_t now_us)
 static void flush(void *self, uint64_t now_us)
 {
     struct flush_actor *a = self;
+    defer_compaction(a, now_us);
     if (may_write(a, batch_at_us(a), now_us)) {
         write_waiting(a, now_us);
+        defer_compaction(a, now_us);
     }
     if (a->install != NULL && a->waiting_count == 0) {
         install(a);
@@ -478,15 +514,19 @@ static void flush(void *self, uint64_t now_us)
     if (may_write(a, purge_at_us(a), now_us)) {
         purge_some(a, now_us);
     }
+    defer_compaction(a, now_us);
     report_compacted(a);
     report_checksums(a);
     uint64_t at_us = MIN(batch_at_us(a), work_at_us(a));
     at_us = MIN(at_us, give_back_at_us(a));
     at_us = MIN(at_us, purge_at_us(a));
+    if (kv_writer_has_dead_rows(a->writer) && now_us < deferred_until_us(a)) {
+        at_us = MIN(at_us, deferred_until_us(a));
+    }
     at_us = MAX(at_us, a->retry_at_us);
-    /* While batches wait for another process's lock, a quiet_at_us in the past would make the actor spin. */
+    /* While batches wait for another process's lock, a time in the past would make the actor spin. */
     if (a->wal_dirty && a->waiting_count == 0) {
-        at_us = MIN(at_us, a->quiet_at_us);
+        at_us = MIN(at_us, a->checkpoint_at_us);
     }
     actor_set_deadline(actor_self(), MAX(at_us, now_us));
 }
@@ -494,7 +534,7 @@ static void flush(void *self, uint64_t now_us)
 static void expired(void *self, uint64_t now_us)
 {
     struct flush_actor *a = self;
-    if (a->wal_dirty && a->quiet_at_us <= now_us && a->waiting_count == 0) {
+    if (a->wal_dirty && a->checkpoint_at_us <= now_us && a->waiting_count == 0) {
         maintain(a, true);
         a->wal_dirty = false;
     }

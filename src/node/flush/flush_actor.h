@@ -4,7 +4,7 @@
  * In    from apply: FLUSH_BATCH, changes to write in one transaction; FLUSH_HOLD, the revision that reads still need;
  *       FLUSH_INSTALL, a received snapshot that replaces the table (node/install.h); FLUSH_PURGE
  *       from snapshot: FLUSH_FREEZE and FLUSH_THAW, around the time in which it sends or hashes kv.db
- *       from space: whether the disk is short of space
+ *       from space: FLUSH_SPACE, the room on the disk
  * Out   to apply: APPLY_FLUSHED, APPLY_FLUSH_STALLED, APPLY_COMPACTED, APPLY_INSTALLED, APPLY_PURGED
  *       to snapshot: SNAPSHOT_FROZEN
  *       to raft: RAFT_KV_DURABLE, up to which index the log may be trimmed; RAFT_CHECKSUMS */

@@ -68,7 +68,7 @@ static void look(struct space_actor *a, uint64_t now_us)
         }
         for (size_t i = 0; i < a->groups.count; i++) {
             const struct group_actors *of_group = &a->groups.items[i];
-            if (now.low != a->seen.low) {
+            if (now.tight || a->seen.tight) {
                 send_usage(of_group->flush, FLUSH_SPACE, of_group->group, &now);
             }
             send_usage(of_group->raft, RAFT_SPACE, of_group->group, &now);
@@ -145,7 +145,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case SPACE_GROUP: {
         const struct group_actors *added = &((const struct group_told *)m)->actors;
         (void)group_links_add(&a->groups, added);
-        if (a->seen.low && added->flush != NULL) {
+        if (a->seen.tight && added->flush != NULL) {
             send_usage(added->flush, FLUSH_SPACE, added->group, &a->seen);
         }
         break; /* its raft actor hears of it after the next look */

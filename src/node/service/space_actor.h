@@ -5,8 +5,8 @@
  *
  * In    time; from groups: SPACE_GROUP
  * Out   to raft: RAFT_SPACE, after each look
- *       to log and flush: LOG_SPACE and FLUSH_SPACE, when the disk becomes short of space and when it no longer is;
- *       LOG_SPACE also when disk_usage.tight changes
+ *       to log: LOG_SPACE, when disk_usage.low or disk_usage.tight changes
+ *       to flush: FLUSH_SPACE, after each look while the disk is tight, and once when that ends
  */
 #ifndef HOLDFAST_SPACE_ACTOR_H
 #define HOLDFAST_SPACE_ACTOR_H

@@ -2,13 +2,13 @@
 /* kv_compact.c: see kv_compact.h. */
 #include "kv_compact.h"
 
-#include <stdlib.h>
+#include "kv_schema.h"
 
 #ifndef HOLDFAST_SMALL_BOUNDS
-#define COMPACT_WINDOW_MAX (512 * 1024) /* rows to delete that are collected first: 4 MiB of change numbers */
-#define COMPACT_LOOK_ROWS  4096         /* rows read in one slice */
-#define COMPACT_ROWS_MAX   4096         /* rows deleted in one slice */
-#else                                   /* the simulator: many windows, many slices */
+#define COMPACT_WINDOW_MAX (1024 * 1024) /* rows that wait for their deletion: 8 MiB of change numbers */
+#define COMPACT_LOOK_ROWS  4096          /* rows read in one slice */
+#define COMPACT_ROWS_MAX   4096          /* rows deleted in one slice */
+#else                                    /* the simulator: many windows, many slices */
 #define COMPACT_WINDOW_MAX 32
 #define COMPACT_LOOK_ROWS  20
 #define COMPACT_ROWS_MAX   10
@@ -21,6 +21,15 @@
 #define COMPACT_SHARE_PERCENT 150 /* a batch's debt, relative to its weight */
 #define COMPACT_LOOK_PARTS    8   /* reading a row pays one part of its weight, and deleting one pays the others */
 #define COMPACT_PAGES_BYTES   (UINT64_C(4) << 20) /* deletions may add this much to the cache, plus the batch's size */
+
+/* SQLite leaves the pages of old rows up to two thirds empty, while those of the retained history are full. So only
+ * that history leaves room for slack within the bound of the file's size (docs/decisions/0031). */
+#define SLACK_HISTORY_PERCENT 60
+#define SLACK_TABLE_PERCENT   25          /* at most */
+#define SLACK_ROW_BYTES_MAX   (128 << 10) /* deleting a larger row costs little beside writing it */
+
+#define COMPACT_ROW_BYTES     48 /* that a row takes besides its key and value */
+#define COMPACT_SWEEP_WINDOWS 2  /* a sweep takes on no more rows than so many windows hold */
 
 static uint64_t before_revision(int64_t revision)
 {
@@ -36,6 +45,8 @@ enum err kv_compact_open(struct kv_compact *c, struct kv_meta_row *meta)
         .durable = meta->state.compact_revision,
         .held = INT64_MAX,
         .wanted = meta->state.compact_revision,
+        .target = meta->state.compact_revision,
+        .looked = meta->state.compact_progress,
         .done = MAX(change_revision(meta->state.compact_progress + 1) - 1, 0),
         .rows = {.db = db, .table = TABLE_HISTORY},
         .keys = {.db = db, .table = TABLE_CURRENT},
@@ -44,101 +55,19 @@ enum err kv_compact_open(struct kv_compact *c, struct kv_meta_row *meta)
     return db_prepare(db, "DELETE FROM current WHERE key = ?1 AND change = ?2", &c->current_delete);
 }
 
-/* ---- changes in ascending order --------------------------------------------------------------------- */
-
-static void list_clear(struct change_list *l)
-{
-    mem_free(l->items);
-    mem_free(l->runs);
-    *l = (struct change_list){0};
-}
-
-static void list_add(struct change_list *l, uint64_t change)
-{
-    ARRAY_RESERVE(l->items, l->capacity, l->count + 1);
-    l->items[l->count++] = change;
-}
-
-static bool run_before(const struct change_list *l, size_t a, size_t b)
-{
-    return l->items[l->runs[a].at] < l->items[l->runs[b].at];
-}
-
-static void run_swap(struct change_list *l, size_t a, size_t b)
-{
-    struct change_run run = l->runs[a];
-    l->runs[a] = l->runs[b];
-    l->runs[b] = run;
-}
-
-static void run_sink(struct change_list *l, size_t at)
-{
-    for (;;) {
-        size_t least = at;
-        for (size_t child = 2 * at + 1; child <= 2 * at + 2 && child < l->run_count; child++) {
-            least = run_before(l, child, least) ? child : least;
-        }
-        if (least == at) {
-            return;
-        }
-        run_swap(l, at, least);
-        at = least;
-    }
-}
-
-/* Sorts the changes that were added since the last call, as a run of their own. */
-static void list_sort_new(struct change_list *l)
-{
-    if (l->sorted == l->count) {
-        return;
-    }
-    qsort(l->items + l->sorted, l->count - l->sorted, sizeof(l->items[0]), db_compare_u64);
-    ARRAY_RESERVE(l->runs, l->run_capacity, l->run_count + 1);
-    l->runs[l->run_count] = (struct change_run){.at = l->sorted, .end = l->count};
-    l->sorted = l->count;
-    size_t at = l->run_count++;
-    while (at > 0 && run_before(l, at, (at - 1) / 2)) {
-        run_swap(l, at, (at - 1) / 2);
-        at = (at - 1) / 2;
-    }
-}
-
-/* Removes and returns the least change. False: the list is empty. */
-static bool list_take(struct change_list *l, uint64_t *out)
-{
-    if (l->run_count == 0) {
-        l->count = 0;
-        l->sorted = 0;
-        return false;
-    }
-    struct change_run *first = &l->runs[0];
-    *out = l->items[first->at++];
-    if (first->at == first->end) {
-        *first = l->runs[--l->run_count];
-    }
-    run_sink(l, 0);
-    return true;
-}
-
-/* Refills l->next if it is used up. False: the list is empty. */
-static bool list_has_next(struct change_list *l)
-{
-    if (l->next_at == l->next_count) {
-        l->next_at = l->next_count = 0;
-        while (l->next_count < ARRAY_COUNT(l->next) && list_take(l, &l->next[l->next_count])) {
-            l->next_count++;
-        }
-    }
-    return l->next_at < l->next_count;
-}
-
 /* ---- the revision to compact to ------------------------------------------------------------------------ */
+
+static void window_clear(struct compact_window *window)
+{
+    change_list_clear(&window->superseded);
+    change_list_clear(&window->deletions);
+}
 
 void kv_compact_free(struct kv_compact *c)
 {
     kv_cursor_free(&c->keys);
-    list_clear(&c->superseded);
-    list_clear(&c->deletions);
+    window_clear(&c->sweep);
+    window_clear(&c->next);
 }
 
 static void want(struct kv_compact *c)
@@ -161,29 +90,88 @@ void kv_compact_hold(struct kv_compact *c, int64_t revision)
     want(c);
 }
 
-/* ---- collecting the rows of a window ------------------------------------------------------------------ */
+/* ---- what is due ------------------------------------------------------------------------------------ */
+
+static uint64_t waiting_rows(const struct kv_compact *c)
+{
+    return change_list_length(&c->sweep.superseded) + change_list_length(&c->sweep.deletions) +
+           change_list_length(&c->next.superseded) + change_list_length(&c->next.deletions);
+}
+
+static uint64_t window_max(const struct kv_compact *c)
+{
+    return MAX(mem_cut(c->bounds.window_max, c->memory_cut_permille), UINT64_C(1));
+}
+
+/* The size of a superseded row is unknown, so it counts as an average one of those that were read lately. */
+static uint64_t mean_row_bytes(const struct kv_compact *c)
+{
+    return c->sample_bytes / MAX(c->sample_rows, UINT64_C(1));
+}
+
+/* How many dead rows may stay. It leaves a quarter of the window free, so that a batch can collect its share at once.
+ */
+static uint64_t slack_rows(const struct kv_compact *c)
+{
+    uint64_t row_bytes = mean_row_bytes(c) + COMPACT_ROW_BYTES;
+    return row_bytes > SLACK_ROW_BYTES_MAX ? 0 : MIN(c->slack_bytes / row_bytes, window_max(c) * 3 / 4);
+}
+
+static bool should_look(const struct kv_compact *c)
+{
+    return c->done < c->wanted && c->looked < before_revision(c->wanted + 1) && waiting_rows(c) < window_max(c);
+}
+
+/* A sweep without rows only records the progress, so deferring it would gain nothing. */
+static bool should_delete(const struct kv_compact *c)
+{
+    if (c->done >= c->wanted || c->phase == COMPACT_COMMIT) {
+        return false;
+    }
+    bool has_progress = c->phase != COMPACT_IDLE || c->looked > c->sweep_end;
+    return !c->is_deferred || waiting_rows(c) > slack_rows(c) || (waiting_rows(c) == 0 && has_progress);
+}
+
+bool kv_compact_is_due(const struct kv_compact *c)
+{
+    return should_look(c) || should_delete(c);
+}
+
+/* Invariant 4. */
+static void forgive_debt(struct kv_compact *c)
+{
+    c->debt = kv_compact_is_due(c) ? c->debt : 0;
+}
+
+void kv_compact_defer(struct kv_compact *c, bool defers)
+{
+    c->is_deferred = defers;
+    forgive_debt(c);
+}
+
+/* ---- collecting the rows ------------------------------------------------------------------------------ */
 
 static void credit(struct kv_compact *c, uint64_t weight)
 {
     c->debt -= MIN(weight, c->debt);
 }
 
-static void begin_window(struct kv_compact *c)
+/* The deletions at the old target have stayed so far (invariant 3), so that revision is read again. */
+static void raise_target(struct kv_compact *c)
 {
-    if (c->phase == COMPACT_IDLE || c->target < c->wanted) { /* read the remaining rows once, for both targets */
+    if (c->target < c->wanted) {
+        c->looked = MAX(MIN(c->looked, before_revision(c->target)), c->meta->state.compact_progress);
         c->target = c->wanted;
-        c->looked = c->meta->state.compact_progress;
     }
-    c->phase = COMPACT_LOOK;
-    c->window_rows = 0;
-    c->window_weight = 0;
 }
 
-static void become_idle(struct kv_compact *c)
+/* A row after sweep_end must wait for the next sweep, which deletes its previous row (invariant 2). */
+static void add_superseded(struct kv_compact *c, uint64_t change)
 {
-    c->phase = COMPACT_IDLE;
-    list_clear(&c->superseded);
-    list_clear(&c->deletions);
+    struct change_list *swept = &c->sweep.superseded;
+    bool joins = c->phase == COMPACT_SUPERSEDED && change > swept->passed && change <= c->sweep_end &&
+                 swept->count < COMPACT_SWEEP_WINDOWS * window_max(c);
+    change_list_add(joins ? swept : &c->next.superseded, change);
 }
 
 /*
@@ -192,11 +180,11 @@ static void become_idle(struct kv_compact *c)
  */
 static enum err look(struct kv_compact *c)
 {
+    raise_target(c);
     uint64_t oldest_kept = change_id(c->target, 0), after_last = change_id(c->target + 1, 0);
     size_t bytes = 0;
     enum err error = kv_cursor_seek(&c->rows, (union kv_cell){c->looked + 1});
-    for (uint64_t rows = 0; error == OK && rows < c->bounds.look_rows && bytes < COMPACT_LOOK_BYTES &&
-                            c->superseded.count + c->deletions.count < c->bounds.window_max;
+    for (uint64_t rows = 0; error == OK && rows < c->bounds.look_rows && bytes < COMPACT_LOOK_BYTES && should_look(c);
          rows++) {
         error = kv_cursor_next(&c->rows);
         if (error != OK) {
@@ -208,32 +196,27 @@ static enum err look(struct kv_compact *c)
             break;
         }
         if (row.previous_change != 0) {
-            list_add(&c->superseded, row.previous_change);
+            add_superseded(c, row.previous_change);
         }
         if (row.deleted && row.change < oldest_kept) {
-            list_add(&c->deletions, row.change);
+            change_list_add(&c->next.deletions, row.change);
         }
         c->looked = row.change;
         bytes += row.value.size;
-        uint64_t weight = COMPACT_ROW_WEIGHT + row.key.size + row.value.size;
-        c->window_rows++;
-        c->window_weight += weight;
-        credit(c, weight / COMPACT_LOOK_PARTS);
+        c->sample_rows++;
+        c->sample_bytes += row.key.size + row.value.size;
+        credit(c, (COMPACT_ROW_WEIGHT + row.key.size + row.value.size) / COMPACT_LOOK_PARTS);
     }
     kv_cursor_end(&c->rows);
-    bool end = error == ERR_NOT_FOUND;
-    if (error != OK && !end) {
-        return error;
-    }
-    list_sort_new(&c->superseded);
-    list_sort_new(&c->deletions);
-    if (end) {
+    change_list_sort(&c->sweep.superseded);
+    change_list_sort(&c->next.superseded);
+    change_list_sort(&c->next.deletions);
+    if (error == ERR_NOT_FOUND) {
         c->looked = after_last - 1;
+        error = OK;
     }
-    if (end || c->superseded.count + c->deletions.count >= c->bounds.window_max) {
-        c->phase = COMPACT_SUPERSEDED;
-    }
-    return OK;
+    forgive_debt(c);
+    return error;
 }
 
 /* ---- deleting --------------------------------------------------------------------------------------- */
@@ -264,19 +247,23 @@ static enum err delete_deletion(struct kv_compact *c, uint64_t change)
     return delete_change(c, change);
 }
 
-static enum err prefetch_change(struct kv_compact *c, uint64_t change)
+static enum err prefetch_from(struct db *db, const char *table, sqlite3_stmt **s, uint64_t change)
 {
-    struct db *db = c->rows.db;
-    enum err error = kv_cursor_prefetch(&c->rows, (union kv_cell){change});
-    if (error != OK || db->format < KV_FORMAT_CHECKSUMS) {
-        return error;
-    }
-    error = db_prepare_once(db, "SELECT 1 FROM history_tails WHERE change = ?1", &c->tail_find);
+    enum err error = db_prepare_formatted(db, s, "SELECT 1 FROM %s WHERE change = ?1", table);
     if (error != OK) {
         return error;
     }
-    db_bind_u64(c->tail_find, 1, change);
-    return db_prefetch(db, c->tail_find);
+    db_bind_u64(*s, 1, change);
+    return db_prefetch(db, *s);
+}
+
+/* Only the row's leaf: SQLite frees the overflow pages of a value without reading them. */
+static enum err prefetch_change(struct kv_compact *c, uint64_t change)
+{
+    struct db *db = c->rows.db;
+    bool has_tails = db->format >= KV_FORMAT_CHECKSUMS;
+    enum err error = prefetch_from(db, kv_history_table(has_tails), &c->row_find[has_tails], change);
+    return error == OK && has_tails ? prefetch_from(db, "history_tails", &c->tail_find, change) : error;
 }
 
 /* The deletion itself has just been read, but its key may be anywhere in `current`. */
@@ -294,19 +281,30 @@ typedef enum err change_fn(struct kv_compact *c, uint64_t change);
 
 static enum err delete_least(struct kv_compact *c, struct change_list *l, change_fn *prefetch, change_fn *delete_row)
 {
-    ASSERT(l->next_at < l->next_count);
     bool prefetches = l->next_at == 0 && cold_reads_are_likely(&c->rows.db->cold);
     enum err error = OK;
     for (size_t i = 0; prefetches && error == OK && i < l->next_count; i++) {
         error = prefetch(c, l->next[i]);
     }
-    return error == OK ? delete_row(c, l->next[l->next_at++]) : error;
+    return error == OK ? delete_row(c, change_list_remove(l)) : error;
 }
 
-/* Call it when all rows of the window are deleted. The next synced commit makes the progress durable. */
+static void begin_sweep(struct kv_compact *c)
+{
+    ASSERT(c->sweep.superseded.count == 0 && c->sweep.deletions.count == 0);
+    c->phase = COMPACT_SUPERSEDED;
+    c->sweep = c->next;
+    c->next = (struct compact_window){0};
+    c->sweep_end = c->looked;
+    c->sweep_target = c->target;
+    c->sample_bytes = mean_row_bytes(c) * MIN(c->sample_rows, c->bounds.look_rows);
+    c->sample_rows = MIN(c->sample_rows, c->bounds.look_rows);
+}
+
+/* Call it when all rows of the sweep are deleted. The next synced commit makes the progress durable. */
 static enum err record_progress(struct kv_compact *c)
 {
-    uint64_t progress = MIN(c->looked, before_revision(c->target));
+    uint64_t progress = MIN(c->sweep_end, before_revision(c->sweep_target));
     c->phase = COMPACT_COMMIT;
     if (progress <= c->meta->state.compact_progress) {
         return OK;
@@ -315,23 +313,20 @@ static enum err record_progress(struct kv_compact *c)
     return kv_meta_write(c->meta);
 }
 
-static bool is_deleting(const struct kv_compact *c)
-{
-    return c->phase == COMPACT_SUPERSEDED || c->phase == COMPACT_DELETIONS;
-}
-
-/* The size of a superseded row is unknown, so it counts as a mean row of the window. */
 static enum err delete_next(struct kv_compact *c)
 {
-    ASSERT(is_deleting(c));
-    uint64_t weight = c->window_weight / MAX(c->window_rows, UINT64_C(1));
+    ASSERT(c->phase != COMPACT_COMMIT);
+    if (c->phase == COMPACT_IDLE) {
+        begin_sweep(c);
+    }
+    uint64_t weight = COMPACT_ROW_WEIGHT + mean_row_bytes(c);
     credit(c, weight - weight / COMPACT_LOOK_PARTS);
-    if (c->phase == COMPACT_SUPERSEDED && list_has_next(&c->superseded)) {
-        return delete_least(c, &c->superseded, prefetch_change, delete_change);
+    if (c->phase == COMPACT_SUPERSEDED && change_list_has_next(&c->sweep.superseded)) {
+        return delete_least(c, &c->sweep.superseded, prefetch_change, delete_change);
     }
     c->phase = COMPACT_DELETIONS;
-    if (list_has_next(&c->deletions)) {
-        return delete_least(c, &c->deletions, prefetch_deletion, delete_deletion);
+    if (change_list_has_next(&c->sweep.deletions)) {
+        return delete_least(c, &c->sweep.deletions, prefetch_deletion, delete_deletion);
     }
     return record_progress(c);
 }
@@ -340,26 +335,41 @@ void kv_compact_settle(struct kv_compact *c, enum err error)
 {
     if (error == ERR_DISK_FULL) {
         /* The deletions are undone, but their changes are no longer in the lists. Start again after the last finished
-         * window. */
-        become_idle(c);
+         * sweep. */
+        c->phase = COMPACT_IDLE;
+        c->looked = c->meta->state.compact_progress;
+        window_clear(&c->sweep);
+        window_clear(&c->next);
     } else if (error == OK && c->phase == COMPACT_COMMIT) {
-        c->done = MAX(c->done, change_revision(c->looked + 1) - 1);
-        if (c->done == c->target) {
-            become_idle(c);
-        } else {
-            begin_window(c);
-        }
+        c->phase = COMPACT_IDLE;
+        c->done = MAX(c->done, change_revision(c->sweep_end + 1) - 1);
+        window_clear(&c->sweep);
     }
-    if (error != OK || c->done >= c->wanted) {
-        c->debt = 0;
-    }
+    c->debt = error == OK ? c->debt : 0;
+    forgive_debt(c);
 }
 
 /* ---- a batch's share -------------------------------------------------------------------------------- */
 
+/* The retained history is estimated from this batch, as if all of its revisions were alike. */
+static uint64_t slack_bytes(const struct kv_compact *c, const struct kv_batch *batch)
+{
+    struct db_figures table;
+    db_figures(c->rows.db, &table);
+    int64_t added = MAX(batch->revision - c->meta->state.revision, INT64_C(1));
+    int64_t retained = MAX(batch->revision - batch->compact_revision, INT64_C(0));
+    double history_bytes = (double)batch->history_bytes * (double)retained / (double)added;
+    return (uint64_t)MIN(history_bytes * SLACK_HISTORY_PERCENT, (double)table.used_bytes * SLACK_TABLE_PERCENT) / 100;
+}
+
 enum err kv_compact_charge(struct kv_compact *c, const struct kv_batch *batch)
 {
-    if (c->done >= c->wanted || c->rows.db->full_logged) { /* on a full disk, the batch alone is more likely to fit */
+    if (batch->history_count > 0 && batch->compact_revision > 0) {
+        c->slack_bytes = slack_bytes(c, batch);
+    }
+    c->memory_cut_permille = batch->memory_cut_permille;
+    if (!kv_compact_is_due(c) || c->rows.db->full_logged) { /* on a full disk, the batch alone is more likely to fit */
+        c->debt = 0;
         return OK;
     }
     uint64_t weight = batch->history_count * COMPACT_ROW_WEIGHT + batch->history_bytes;
@@ -368,10 +378,17 @@ enum err kv_compact_charge(struct kv_compact *c, const struct kv_batch *batch)
     }
     c->debt += weight * COMPACT_SHARE_PERCENT / 100;
     enum err error = OK;
-    while (error == OK && c->debt > 0 && !is_deleting(c)) {
-        error = kv_compact_slice(c);
+    while (error == OK && c->debt > 0 && should_look(c)) {
+        error = look(c);
     }
     return error;
+}
+
+/* A leaf that is freed and reused in one transaction is written once, not twice. But SQLite reads such a page before it
+ * overwrites it, and freeing an overflow page would neither read nor write it. */
+bool kv_compact_pays_first(const struct kv_compact *c)
+{
+    return mean_row_bytes(c) <= DB_PAGE_BYTES;
 }
 
 enum err kv_compact_pay(struct kv_compact *c, const struct kv_batch *batch)
@@ -379,7 +396,7 @@ enum err kv_compact_pay(struct kv_compact *c, const struct kv_batch *batch)
     struct db *db = c->rows.db;
     uint64_t bytes_max = db_cache_bytes(db) + COMPACT_PAGES_BYTES + batch->history_bytes;
     enum err error = OK;
-    while (error == OK && c->debt > 0 && is_deleting(c) && db_cache_bytes(db) < bytes_max) {
+    while (error == OK && c->debt > 0 && should_delete(c) && db_cache_bytes(db) < bytes_max) {
         error = delete_next(c);
     }
     return error;
@@ -392,7 +409,7 @@ static enum err delete_some(void *context)
     struct kv_compact *c = context;
     uint64_t until_us = stopwatch_us() + COMPACT_SLICE_US;
     enum err error = OK;
-    for (uint64_t rows = 0; error == OK && rows < c->bounds.rows_max && is_deleting(c); rows++) {
+    for (uint64_t rows = 0; error == OK && rows < c->bounds.rows_max && should_delete(c); rows++) {
         if (rows % COMPACT_LOOK_TIME == 0 && rows > 0 && stopwatch_us() > until_us) {
             return OK;
         }
@@ -407,15 +424,11 @@ enum err kv_compact_slice(struct kv_compact *c)
         return db_failure(c->rows.db);
     }
     ASSERT(c->phase != COMPACT_COMMIT);
-    if (c->done >= c->wanted) {
+    if (!kv_compact_is_due(c)) {
         ASSERT(c->debt == 0);
         return OK;
     }
-    if (c->phase == COMPACT_IDLE) {
-        begin_window(c);
-        return OK;
-    }
-    if (c->phase == COMPACT_LOOK) {
+    if (should_look(c)) {
         return look(c);
     }
     enum err error = kv_meta_transaction(c->meta, false, delete_some, c);

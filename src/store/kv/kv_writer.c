@@ -16,6 +16,7 @@
 #include "store/migrate/formats.h"
 #include "store/migrate/kv_backfill.h"
 #include "kv_snapshot.h"
+#include "space.h"
 #include "store/sqlite/purge.h"
 #include "store/sqlite/saved_pages.h"
 #include "store/sqlite/vfs_file.h"
@@ -35,11 +36,8 @@
 #else                                /* the simulator: checkpoints come within seconds */
 #define KV_WAL_HARD_BYTES (256 << 10)
 #endif
-/* Large batches that reuse freed pages, and the slices that any batch owes, change many of the same pages. They share a
- * checkpoint, up to this size. */
+/* A batch and the slices that it owes change many of the same pages. They share a checkpoint, up to this size. */
 #define KV_WAL_COMPACTING_BYTES (UINT64_C(4) * KV_WAL_HARD_BYTES)
-#define KV_LARGE_BATCH_PAGES    (KV_WAL_HARD_BYTES / 2 / DB_PAGE_BYTES)
-#define KV_FAST_PAGE_US         100         /* of a commit: 40 MB/s */
 #define KV_WAL_KEEP_BYTES       (128 << 20) /* one batch of 20,000 changes among 1 M keys takes 111 MiB */
 #define KV_WAL_WARN_BYTES       (256 << 20)
 _Static_assert(KV_WAL_COMPACTING_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_WAL_WARN_BYTES,
@@ -56,7 +54,6 @@ struct kv_writer {
     uint64_t generation;
     struct saved_pages *frozen[KV_FROZEN_SLOTS]; /* NULL: the slot is not in use */
     uint64_t postponed_at;                       /* the number of commits when the checkpoint was postponed; 0: never */
-    bool is_churning;                            /* is_churn held for the last batch */
     struct kv_compact compact;
     struct kv_backfill backfill;
     struct purge purge;
@@ -327,11 +324,19 @@ void kv_writer_thaw(struct kv_writer *w, uint32_t slot)
     follow_writes(w);
 }
 
-void kv_writer_set_scarce(struct kv_writer *w, bool scarce)
+static uint64_t saved_pages_max(const struct saved_pages *s, const struct disk_usage *disk)
+{
+    if (disk->low) {
+        return KV_SAVED_SCARCE_BYTES;
+    }
+    return disk->tight ? space_for_saved_pages(disk->room_bytes, saved_pages_written_bytes(s)) : UINT64_MAX;
+}
+
+void kv_writer_limit_saved_pages(struct kv_writer *w, const struct disk_usage *disk)
 {
     for (size_t slot = 0; slot < KV_FROZEN_SLOTS; slot++) {
         if (w->frozen[slot] != NULL) {
-            saved_pages_set_limit(w->frozen[slot], scarce ? KV_SAVED_SCARCE_BYTES : UINT64_MAX);
+            saved_pages_set_limit(w->frozen[slot], saved_pages_max(w->frozen[slot], disk));
         }
     }
 }
@@ -564,7 +569,8 @@ static enum err write_batch(void *context)
 {
     struct kv_writer *w = context;
     const struct kv_batch *batch = w->batch;
-    enum err error = kv_compact_pay(&w->compact, batch);
+    bool pays_first = kv_compact_pays_first(&w->compact);
+    enum err error = pays_first ? kv_compact_pay(&w->compact, batch) : OK;
     if (error != OK) {
         return error;
     }
@@ -604,6 +610,10 @@ static enum err write_batch(void *context)
     if (error != OK) {
         return error;
     }
+    error = pays_first ? OK : kv_compact_pay(&w->compact, batch);
+    if (error != OK) {
+        return error;
+    }
     w->meta.state.applied_index = batch->applied_index;
     w->meta.state.applied_term = batch->applied_term;
     w->meta.state.revision = batch->revision;
@@ -635,16 +645,6 @@ static bool may_share_checkpoint(const struct kv_writer *w, const struct kv_batc
     return alone_in_wal && kept_kib > KV_WRITER_CACHE_KIB && kept_kib * 1024 > 2 * batch->history_bytes;
 }
 
-/* Whether the last batch was large, in a table where compaction may have freed pages. A larger checkpoint then saves
- * writes. But it would delay the next batch for too long on a slow disk, beside a snapshot, or on the thread that the
- * data groups share. */
-static bool is_churn(const struct kv_writer *w)
-{
-    uint64_t pages = w->db.commit_pages;
-    bool has_time = w->group == 0 && !is_frozen(w) && w->db.figures.last_commit_us < pages * KV_FAST_PAGE_US;
-    return has_time && w->compact.wanted > 0 && pages >= KV_LARGE_BATCH_PAGES;
-}
-
 enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
 {
     enum err error = w->db.failed ? db_failure(&w->db) : kv_compact_charge(&w->compact, batch);
@@ -656,7 +656,6 @@ enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
         error = kv_meta_transaction(&w->meta, true, write_batch, w);
     }
     kv_compact_settle(&w->compact, error);
-    w->is_churning = error == OK && is_churn(w);
     if (error == OK) {
         kv_compact_want(&w->compact, batch->compact_revision);
     }
@@ -731,9 +730,19 @@ void kv_writer_set_compact_bounds(struct kv_writer *w, const struct kv_compact_b
     w->compact.bounds = *bounds;
 }
 
-bool kv_writer_compacting(const struct kv_writer *w)
+void kv_writer_defer_compaction(struct kv_writer *w, bool defers)
+{
+    kv_compact_defer(&w->compact, defers);
+}
+
+bool kv_writer_has_dead_rows(const struct kv_writer *w)
 {
     return w->compact.done < w->compact.wanted;
+}
+
+bool kv_writer_compacting(const struct kv_writer *w)
+{
+    return kv_compact_is_due(&w->compact);
 }
 
 bool kv_writer_owes_compaction(const struct kv_writer *w)
@@ -748,9 +757,7 @@ int64_t kv_writer_compacted(const struct kv_writer *w)
 
 enum err kv_writer_maintain(struct kv_writer *w, bool idle)
 {
-    w->is_churning = w->is_churning && !idle;
-    bool shares = w->is_churning || kv_writer_owes_compaction(w);
-    w->db.settings.limit_bytes = shares ? KV_WAL_COMPACTING_BYTES : KV_WAL_HARD_BYTES;
+    w->db.settings.limit_bytes = kv_writer_owes_compaction(w) ? KV_WAL_COMPACTING_BYTES : KV_WAL_HARD_BYTES;
     enum err error = !idle && kv_writer_postpones_checkpoint(w) ? OK : db_maintain(&w->db, idle);
     return error == OK ? db_check_names(&w->db) : error;
 }

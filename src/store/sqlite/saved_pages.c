@@ -222,6 +222,11 @@ void saved_pages_set_limit(struct saved_pages *s, uint64_t bytes_max)
     s->bytes_max = bytes_max;
 }
 
+uint64_t saved_pages_written_bytes(const struct saved_pages *s)
+{
+    return s->file_bytes;
+}
+
 void saved_pages_end(struct saved_pages **s)
 {
     struct saved_pages *freed = *s;

@@ -38,6 +38,8 @@ MUST_USE enum err saved_pages_on_write(struct saved_pages *s, struct db_page_wri
 MUST_USE enum err saved_pages_abandon(struct saved_pages *s);
 /* The image is abandoned with ERR_DISK_FULL when the side file would grow beyond this size. */
 void saved_pages_set_limit(struct saved_pages *s, uint64_t bytes_max);
+/* The size of the side file. */
+uint64_t saved_pages_written_bytes(const struct saved_pages *s);
 /* Stops saving; the side file stays. The image is valid until the next commit. NULL is fine. */
 void saved_pages_end(struct saved_pages **s);
 

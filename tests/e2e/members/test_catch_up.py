@@ -12,7 +12,7 @@ import unittest
 
 from harness import disks  # before gRPC starts threads
 
-from harness import cluster as e2e, groups, replacing, secured
+from harness import cluster as e2e, damage, groups, replacing, secured
 from harness.puts import Puts
 from harness.replacing import LOG_KEEP, SMALL_LOG, VALUE_BYTES
 
@@ -69,6 +69,32 @@ class CatchUp(replacing.Replacing):
             self.ctl(others[0], "snapshot", "save", file)
         self.check_equal(cluster)
         secured.must(e2e.HOLDFASTCTL, "snapshot", "status", file)
+
+    @unittest.skipUnless(os.geteuid() == 0, "mounting a file system needs root")
+    def test_a_stalled_snapshot_is_aborted_before_puts_are_rejected(self):
+        """The client stops reading, and all pages change. The disk has room for the load, but not for a copy of them."""
+        def overwrite_all():
+            for key in range(1000):
+                revision = client.put(b"%d" % key, os.urandom(100000)).header.revision
+                if key % 50 == 0:
+                    client.call("/etcdserverpb.KV/Compact", client.rpc.CompactionRequest(revision=revision, physical=True),
+                                client.rpc.CompactionResponse)
+                yield shutil.disk_usage(node.data_dir).free
+
+        cluster = self.prepare(e2e.Cluster(1, raft=SMALL_LOG, extra=f"store = {{ low_space_bytes = {128 * MIB}; }};"))
+        node = cluster["n1"]
+        self.addCleanup(disks.Disk(node.data_dir, size=700 * MIB).close)
+        client = cluster.start()["n1"].client
+        least_free = min(*overwrite_all(), *overwrite_all())
+        disks.fill(node.data_dir, leave=shutil.disk_usage(node.data_dir).free - least_free + (128 + 60) * MIB)
+        e2e.wait_until(lambda: damage.metric(node, "disk_free_bytes") < least_free, "the node has measured the disk")
+        save = self.enterContext(e2e.start_process([e2e.HOLDFASTCTL, "-e", cluster.endpoints, "--timeout", "60s", "snapshot", "save", "-"],
+                                                   stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+        save.stdout.read(1)
+        self.assertGreater(min(overwrite_all()), 128 * MIB)
+        save.stdout.read()
+        self.assertNotEqual(save.wait(), 0)
+        self.assertNotIn("disk is short of space", node.log_text())
 
     def test_with_tls_users_and_partitions(self):
         cluster = self.prepare(secured.Cluster(3, raft=SMALL_LOG, extra=groups.listed([f"bench/{replacing.KEYS // 2:010d}"]))).start()

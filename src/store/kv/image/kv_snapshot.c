@@ -160,7 +160,9 @@ struct frozen_file *kv_image_file(struct kv_snapshot *s)
 enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size)
 {
     s->stream_offset = MAX(s->stream_offset, offset + size);
-    return frozen_file_read(s->file, offset, out, size);
+    enum err error = frozen_file_read(s->file, offset, out, size);
+    s->facts.saved_bytes = frozen_file_saved_bytes(s->file);
+    return error;
 }
 
 bool kv_snapshot_verify_is_due(const struct kv_snapshot *s)
@@ -178,6 +180,7 @@ enum err kv_snapshot_verify(struct kv_snapshot *s)
         return error;
     }
     s->facts.verified_bytes += bytes;
+    s->facts.saved_bytes = frozen_file_saved_bytes(s->file);
     if (done) {
         s->facts.verified = true;
         s->facts.sums_differ = kv_scrub_had_checksums(s->scan) && kv_scrub_needs_lookups(s->scan);

@@ -355,7 +355,8 @@ static void two_batches_of_a_large_table_share_a_checkpoint(void)
     write_scattered(&f, 4, 3);
     CU_ASSERT_EQUAL(checkpoints_after(&f, 3 * SECOND), before + 1);
     CU_ASSERT_EQUAL(checkpoints_after(&f, SECOND), before + 2);
-    write_scattered(&f, 5, 100); /* no two keys share a page */
+    write_scattered(&f, 5, 100);                                    /* no two keys share a page */
+    CU_ASSERT_EQUAL(checkpoints_after(&f, 3 * SECOND), before + 2); /* a small WAL waits for the next batch, too */
     CU_ASSERT_EQUAL(checkpoints_after(&f, SECOND), before + 3);
     tear_down(&f);
 }
@@ -398,6 +399,103 @@ static void compaction_keeps_up_with_batches_that_never_pause(void)
     tear_down(&f);
 }
 
+#define BUSY_KEYS 500
+
+/* Batch `number` puts BUSY_KEYS keys with a page each, at revision number + 1. Only one key has an older row, so there
+ * are few dead rows. */
+static void write_busy(struct fixture *f, uint64_t number, int64_t compact)
+{
+    static const uint8_t value[3500];
+    struct flush_batch *m = MSG_NEW(struct flush_batch, FLUSH_BATCH, release_flush_batch);
+    struct kv_batch *b = m->batch = mem_zalloc(sizeof(*m->batch));
+    *b = (struct kv_batch){.number = number,
+                           .applied_index = 10 * number,
+                           .applied_term = 1,
+                           .revision = (int64_t)number + 1,
+                           .compact_revision = compact};
+    for (uint32_t i = 0; i < BUSY_KEYS; i++) {
+        const uint64_t key[] = {i, i == 0 ? 0 : number};
+        const struct kv_history row = {.change = change_id(b->revision, i),
+                                       .key = view_of(key, sizeof(key)),
+                                       .value = view_of(value, sizeof(value)),
+                                       .previous_change = i == 0 && number > 1 ? change_id(b->revision - 1, 0) : 0};
+        kv_batch_add_history(b, &row);
+        kv_batch_add_current(b, &(struct kv_current){.key = row.key, .change = row.change, .depth = 1});
+    }
+    ACTOR_SEND(f->flush, m);
+    turn(f);
+    CU_ASSERT_EQUAL_FATAL(told(f), number);
+}
+
+/* Runs the actor at its deadlines, and returns the revision up to which it has deleted the dead rows. */
+static int64_t compacted_after(struct fixture *f, uint64_t wait_us)
+{
+    uint64_t until_us = f->now_us + wait_us;
+    turn(f);
+    while (f->flush->deadline_us <= until_us) {
+        f->now_us = MAX(f->now_us, f->flush->deadline_us);
+        turn(f);
+    }
+    f->now_us = MAX(f->now_us, until_us);
+    return kv_writer_compacted(f->writer);
+}
+
+static void set_up_deferring(struct fixture *f)
+{
+    set_up(f);
+    for (uint64_t number = 1; number <= 5; number++) {
+        write_busy(f, number, number == 5 ? 4 : 0);
+    }
+    CU_ASSERT_EQUAL(compacted_after(f, 2 * SECOND), 0);
+}
+
+static void an_idle_table_stops_deferring_compaction(void)
+{
+    struct fixture f;
+    set_up_deferring(&f);
+    CU_ASSERT_EQUAL(compacted_after(&f, 60 * SECOND), 4);
+    tear_down(&f);
+}
+
+static void a_waiting_client_ends_the_deferral(void)
+{
+    struct fixture f;
+    set_up_deferring(&f);
+    struct flush_hold *m = MSG_NEW(struct flush_hold, FLUSH_HOLD, NULL);
+    m->revision = INT64_MAX;
+    m->is_awaited = true;
+    ACTOR_SEND(f.flush, m);
+    write_busy(&f, 6, 4);
+    CU_ASSERT_EQUAL(compacted_after(&f, 0), 4);
+    tear_down(&f);
+}
+
+static void a_disk_that_is_short_of_space_ends_the_deferral(void)
+{
+    struct fixture f;
+    set_up_deferring(&f);
+    struct raft_space *m = MSG_NEW(struct raft_space, FLUSH_SPACE, NULL);
+    m->usage = (struct disk_usage){.low = true, .tight = true};
+    ACTOR_SEND(f.flush, m);
+    write_busy(&f, 6, 4);
+    CU_ASSERT_EQUAL(compacted_after(&f, 0), 4);
+    tear_down(&f);
+}
+
+static void a_busy_table_defers_compaction_for_two_minutes(void)
+{
+    struct fixture f;
+    set_up_deferring(&f);
+    for (uint64_t number = 6; f.now_us < 125 * SECOND; number++) {
+        CU_ASSERT(kv_writer_compacted(f.writer) == 0 || f.now_us > 120 * SECOND);
+        write_busy(&f, number, 4);
+        (void)compacted_after(&f, 3 * SECOND);
+    }
+    write_busy(&f, 100, 4);
+    CU_ASSERT_EQUAL(compacted_after(&f, 0), 4);
+    tear_down(&f);
+}
+
 /* Two readers take turns, so a read transaction is open at all times. */
 static void nonstop_readers_do_not_make_the_wal_grow(void)
 {
@@ -432,4 +530,6 @@ SUITE("node: flush actor", TEST(batches_are_written_in_order), TEST(what_waits_i
       TEST(without_room_it_waits), TEST(an_error_of_the_disk_is_the_end), TEST(a_foreign_write_is_the_end),
       TEST(what_was_compacted_goes_by_itself), TEST(two_batches_of_a_large_table_share_a_checkpoint),
       TEST(a_full_disk_ends_the_wait_for_the_next_batch), TEST(compaction_keeps_up_with_batches_that_never_pause),
+      TEST(an_idle_table_stops_deferring_compaction), TEST(a_waiting_client_ends_the_deferral),
+      TEST(a_disk_that_is_short_of_space_ends_the_deferral), TEST(a_busy_table_defers_compaction_for_two_minutes),
       TEST(nonstop_readers_do_not_make_the_wal_grow))

@@ -6,6 +6,7 @@
 #include "../../../kv/fixture.h"
 #include "fault_vfs.h"
 #include "../../store_test.h"
+#include "space.h"
 #include "store/sqlite/io_hooks.h"
 
 #define PAGE  4096
@@ -275,19 +276,33 @@ static void a_page_that_cannot_be_saved_fails_only_the_snapshot(void)
     fixture_end(&f);
 }
 
-static void saved_pages_do_not_fill_a_scarce_disk(void)
+/* Changes all pages of a frozen table, and then reads the snapshot. */
+static enum err stream_after_rewrite(const struct disk_usage *disk)
 {
     struct fixture f;
     start(&f);
     fill(&f, 0, 9000);
     struct kv_snapshot *s = fixture_freeze(&f, 1);
-    kv_writer_set_scarce(f.writer, true);
+    kv_writer_limit_saved_pages(f.writer, disk);
     CU_ASSERT_EQUAL(fixture_delete(&f, "a", "z"), 9000);
     compact(&f, INT32_MAX);
     fill(&f, 0, 9000);
-    CU_ASSERT_EQUAL(stream(&f, s), ERR_DISK_FULL);
+    enum err error = stream(&f, s);
+    CU_ASSERT(error != OK || kv_snapshot_facts(s)->saved_bytes > 16 << 20);
     kv_snapshot_close(&s);
     fixture_end(&f);
+    return error;
+}
+
+static void saved_pages_do_not_fill_a_scarce_disk(void)
+{
+    CU_ASSERT_EQUAL(stream_after_rewrite(&(struct disk_usage){.low = true, .tight = true}), ERR_DISK_FULL);
+}
+
+static void saved_pages_leave_room_for_clients(void)
+{
+    CU_ASSERT_EQUAL(stream_after_rewrite(&(struct disk_usage){.tight = true, .room_bytes = 20 << 20}), ERR_DISK_FULL);
+    CU_ASSERT_EQUAL(stream_after_rewrite(&(struct disk_usage){.tight = true, .room_bytes = 200 << 20}), OK);
 }
 
 static enum err merge(const struct fixture *f, struct kv_snapshot *s)
@@ -347,5 +362,5 @@ static void a_file_that_cannot_shrink_is_removed_at_once(void)
 SUITE("store: snapshots of kv.db", TEST(as_of_its_freeze), TEST(beside_an_operator), TEST(free_pages_are_not_saved),
       TEST(a_checkpoint_races_with_a_read), TEST(the_file_is_read_once),
       TEST(corruption_after_the_verification_is_not_sent), TEST(a_page_that_cannot_be_saved_fails_only_the_snapshot),
-      TEST(saved_pages_do_not_fill_a_scarce_disk), TEST(errors_of_a_merged_file_are_reported),
-      TEST(a_file_that_cannot_shrink_is_removed_at_once))
+      TEST(saved_pages_do_not_fill_a_scarce_disk), TEST(saved_pages_leave_room_for_clients),
+      TEST(errors_of_a_merged_file_are_reported), TEST(a_file_that_cannot_shrink_is_removed_at_once))
