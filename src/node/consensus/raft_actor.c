@@ -138,7 +138,11 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
         raft_renewals_received(a, message);
         return;
     case RAFT_CHECK:
-        raft_checks_received(a, message);
+        if (message->chunk.size == 0) {
+            raft_apply_lag_on_backlog(a, message->from, message->backlog_us);
+        } else {
+            raft_checks_received(a, message);
+        }
         return;
     case RAFT_MEMBERS:
     case RAFT_MEMBERS_REPLY:
@@ -260,6 +264,7 @@ static void take_applied(struct raft_actor *a, const struct raft_applied *m, uin
     a->placement.decider = m->decider;
     a->placement.prepared = m->decider != a->to.group;
     raft_checks_applied(&a->checks, m);
+    raft_apply_lag_on_own_backlog(a, m->backlog_until_us);
     raft_actor_step(a, &event);
 }
 

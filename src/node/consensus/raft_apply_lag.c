@@ -14,7 +14,8 @@
 #define RATE_PAST_S        2                /* the weight of earlier samples */
 #define HOPELESS_S         30               /* rule 3 */
 #define RISE_PERCENT       130
-#define UNUSED_LIMIT_TIMES 3 /* of the rate */
+#define UNUSED_LIMIT_TIMES 3              /* of the rate */
+#define BACKLOG_STEP_US    UINT64_C(5000) /* a smaller change of the backlog is no news */
 #define SECOND_US          UINT64_C(1000000)
 #define LOG_LINE_PAUSE_US  UINT64_C(60000000)
 
@@ -25,6 +26,7 @@ struct apply_sample {
     uint64_t available_index;  /* committed, and in the member's log */
     uint64_t bytes_per_second; /* applied */
     uint64_t limit;
+    uint64_t pause_until_us;
 };
 
 static bool is_recent(const struct raft_actor *a, const struct apply_sample *s)
@@ -116,6 +118,7 @@ static void replace_sample(struct raft_actor *a, struct apply_sample *last, stru
     }
     now.bytes_per_second = rate_of(a, last, &now);
     now.limit = limit_for(a, last, &now);
+    now.pause_until_us = last->pause_until_us;
     log_limit(a, last);
     *last = now;
 }
@@ -140,6 +143,48 @@ void raft_apply_lag_on_report(struct raft_actor *a, uint64_t member, uint64_t ap
     }
     ARRAY_RESERVE(lag->samples, lag->capacity, lag->count + 1);
     lag->samples[lag->count++] = now;
+}
+
+void raft_apply_lag_on_backlog(struct raft_actor *a, uint64_t member, uint64_t backlog_us)
+{
+    struct raft_apply_lag *lag = &a->apply_lag;
+    for (size_t i = 0; i < lag->count; i++) {
+        if (lag->samples[i].member == member) {
+            bool pauses = backlog_us != 0 && backlog_us <= raft_throttle_longest_us(a); /* rule 4 */
+            lag->samples[i].pause_until_us = pauses ? a->now_us + backlog_us : 0;
+        }
+    }
+}
+
+void raft_apply_lag_on_own_backlog(struct raft_actor *a, uint64_t until_us)
+{
+    uint64_t backlog_us = until_us - MIN(until_us, a->now_us);
+    uint64_t told_us = a->apply_lag.told_until_us - MIN(a->apply_lag.told_until_us, a->now_us);
+    if (MAX(backlog_us, told_us) - MIN(backlog_us, told_us) < BACKLOG_STEP_US) {
+        return;
+    }
+    a->apply_lag.told_until_us = until_us;
+    struct raft_status status;
+    raft_status(a->core, &status);
+    if (status.role == RAFT_LEADER) {
+        raft_apply_lag_on_backlog(a, a->own.member_id, backlog_us);
+    } else if (status.leader != 0 && status.feature_level >= FEATURE_LEVEL_0_3) {
+        struct raft_message m = {
+            .type = RAFT_CHECK, .from = a->own.member_id, .to = status.leader, .backlog_us = backlog_us};
+        raft_peers_send(&a->peers, &m);
+    }
+}
+
+uint64_t raft_apply_lag_pause_until_us(const struct raft_actor *a)
+{
+    uint64_t until_us = 0;
+    for (size_t i = 0; i < a->apply_lag.count; i++) {
+        const struct apply_sample *s = &a->apply_lag.samples[i];
+        if (s->pause_until_us > MAX(until_us, a->now_us) && may_limit(a, s)) {
+            until_us = s->pause_until_us;
+        }
+    }
+    return until_us;
 }
 
 uint64_t raft_apply_lag_limit(const struct raft_actor *a)

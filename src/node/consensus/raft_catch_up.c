@@ -17,11 +17,12 @@
 /* Invariant: `shown.sender` is the node in charge, or 0 if there is none. */
 struct laggard {
     struct catch_up shown;
-    uint64_t index;       /* it needs the entries after this one; 0: no log is kept for it */
-    uint64_t store_bytes; /* of its snapshot */
-    uint64_t moved_us;    /* its last progress if this node is in charge, and otherwise the last report */
-    uint64_t send_at_us;  /* no snapshot starts earlier */
-    uint64_t limit;       /* bytes a second that clients may write; 0: no limit */
+    uint64_t index;                     /* it needs the entries after this one; 0: no log is kept for it */
+    uint64_t store_bytes;               /* of its snapshot */
+    uint64_t saved_bytes, saved_budget; /* of the sender's saved pages; budget 0: unknown */
+    uint64_t moved_us;                  /* its last progress if this node is in charge, and otherwise the last report */
+    uint64_t send_at_us;                /* no snapshot starts earlier */
+    uint64_t limit;                     /* bytes a second that clients may write; 0: no limit */
 
     /* If this node is in charge. */
     uint64_t position; /* CATCH_UP_LOG: its index at the last look; 0: none */
@@ -96,6 +97,7 @@ static void begin_phase(struct raft_actor *a, struct laggard *l, enum catch_up_p
     l->shown.left_s = CATCH_UP_UNKNOWN_S;
     l->has_rate = false;
     l->position = 0;
+    l->saved_bytes = l->saved_budget = 0;
     l->sampled_us = a->now_us;
     raft_checks_hurry(&a->checks);
 }
@@ -157,6 +159,8 @@ static void follow_transfer(struct raft_actor *a, struct laggard *l, const struc
     l->shown.done_bytes = done_bytes;
     l->index = send->index;
     l->store_bytes = send->total_bytes;
+    l->saved_bytes = send->saved_bytes;
+    l->saved_budget = a->catch_up.knows_room ? space_for_saved_pages(a->catch_up.room_bytes, send->saved_bytes) : 0;
     l->moved_us = send->moved_us;
     if (is_silent_for(a, l, PATIENCE_TIMEOUTS)) {
         raft_snapshots_give_up(&a->snapshots, send->member, CATCH_UP_STALLED);
@@ -280,6 +284,24 @@ static uint64_t budget_bytes(const struct raft_actor *a, const struct laggard *l
     return MAX(bytes, keep_bytes);
 }
 
+/* How fast something may grow until the snapshot ends; UINT64_MAX: no limit. The first quarter of its budget is free,
+ * because early estimates are rough. The last one is a reserve. */
+static uint64_t growth_within(uint64_t budget, uint64_t used_bytes, uint64_t left_s)
+{
+    uint64_t aim_bytes = budget - budget / 4;
+    return used_bytes < budget / 4 ? UINT64_MAX : (aim_bytes - MIN(used_bytes, aim_bytes)) / MAX(left_s, UINT64_C(1));
+}
+
+/* A small write can make the sender save whole pages. Further writes are assumed to cost as much as those so far. */
+static uint64_t limit_for_saved_pages(const struct laggard *l, uint64_t lag_bytes, uint64_t left_s)
+{
+    uint64_t growth = growth_within(l->saved_budget, l->saved_bytes, left_s);
+    if (l->saved_budget == 0 || l->saved_bytes == 0 || growth == UINT64_MAX) {
+        return UINT64_MAX;
+    }
+    return (uint64_t)((double)growth * MIN((double)lag_bytes / (double)l->saved_bytes, 1.0));
+}
+
 /* Rules 3 and 4. Returns the bytes a second that clients may write; 0: no limit. */
 static uint64_t limit_for(const struct raft_actor *a, const struct laggard *l, uint64_t lag_bytes)
 {
@@ -294,10 +316,9 @@ static uint64_t limit_for(const struct raft_actor *a, const struct laggard *l, u
     }
     uint64_t left_bytes = s->total_bytes - MIN(s->done_bytes, s->total_bytes);
     uint64_t left_s = has_rate ? left_bytes / s->bytes_per_second : ASSUMED_LEFT_S;
-    uint64_t budget = budget_bytes(a, l, lag_bytes, 0);
-    /* The first quarter of the budget is free, because early estimates are rough. The last one is a reserve. */
-    uint64_t aim_bytes = budget - budget / 4;
-    return lag_bytes < budget / 4 ? 0 : (aim_bytes - MIN(lag_bytes, aim_bytes)) / MAX(left_s, UINT64_C(1)) + 1;
+    uint64_t limit = MIN(growth_within(budget_bytes(a, l, lag_bytes, 0), lag_bytes, left_s),
+                         limit_for_saved_pages(l, lag_bytes, left_s));
+    return limit == UINT64_MAX ? 0 : limit + 1;
 }
 
 /* Sets the laggard's limit. Returns the index after which the log must stay; UINT64_MAX: none. */
@@ -456,6 +477,8 @@ void raft_catch_up_encode(const struct raft_actor *a, struct buffer *out)
         buffer_u64(&one, l->shown.bytes_per_second);
         buffer_u64(&one, l->index);
         buffer_u64(&one, l->store_bytes);
+        buffer_u64(&one, l->saved_bytes);
+        buffer_u64(&one, l->saved_budget);
         buffer_view(out, view_of(one.data, one.size));
     }
     buffer_free(&one);
@@ -476,6 +499,9 @@ static bool decode(struct view in, struct laggard *out)
     out->shown.bytes_per_second = reader_u64(&r);
     out->index = reader_u64(&r);
     out->store_bytes = reader_u64(&r);
+    /* Holdfast 0.5 sends no more than this. */
+    out->saved_bytes = r.size > 0 ? reader_u64(&r) : 0;
+    out->saved_budget = r.size > 0 ? reader_u64(&r) : 0;
     return !r.failed && out->shown.member != 0;
 }
 
@@ -503,6 +529,8 @@ void raft_catch_up_on_report(struct raft_actor *a, uint64_t from, struct view in
         l->shown = told.shown;
         l->index = told.index;
         l->store_bytes = told.store_bytes;
+        l->saved_bytes = told.saved_bytes;
+        l->saved_budget = told.saved_budget;
         l->moved_us = a->now_us;
         l->send_at_us = 0;
         c->look_at_us = 0;

@@ -12,7 +12,8 @@
  *  2. That log has a budget: the size of the store, and half of the disk space that is available for it. If the log
  *     outgrew the store in spite of rule 3, the next attempt may keep more.
  *  3. The leader throttles writes (raft_throttle.h) if the log would outgrow the budget before the snapshot ends, or
- *     if the laggard gets the log barely faster than it grows.
+ *     the sender's saved pages their share of its disk. It also does if the laggard gets the log barely faster than
+ *     it grows.
  *  4. A laggard that is stalled throttles nothing. Nor does a degraded node, unless it has needed a snapshot.
  *  5. A leader starts no snapshot while another node sends one that the leader's log can continue.
  */

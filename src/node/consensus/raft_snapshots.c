@@ -241,6 +241,7 @@ void raft_snapshots_send_chunk(struct raft_snapshots *s, struct snapshot_chunk *
         (status.role != RAFT_LEADER && needs_leadership(send))) {
         return;
     }
+    send->saved_bytes = m->saved_bytes;
     send->is_idle = m->content.size == 0;
     if (send->is_idle) {
         send->verified_bytes = m->verified_bytes;

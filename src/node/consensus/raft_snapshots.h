@@ -41,6 +41,7 @@ struct snapshot_send {
     uint64_t index, term, total_bytes;
     uint64_t acknowledged;   /* bytes that the member has written */
     uint64_t verified_bytes; /* as of the last empty chunk; 0: the verification delays nothing */
+    uint64_t saved_bytes;    /* as of the last chunk */
     bool is_idle;            /* the last chunk was empty */
     uint64_t moved_us;       /* when the transfer last made progress */
     uint64_t repeated_us;    /* when the window was last sent again */

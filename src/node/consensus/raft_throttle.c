@@ -18,11 +18,25 @@ static uint64_t bytes_per_second(const struct raft_actor *a)
     return a->catch_up.limit != 0 ? MIN(limit, a->catch_up.limit) : limit;
 }
 
+uint64_t raft_throttle_longest_us(const struct raft_actor *a)
+{
+    return UINT64_C(1000) *
+           MIN(a->config.raft.election_timeout_ms, a->config.request_timeout_ms / REQUEST_TIMEOUT_PARTS);
+}
+
+static uint64_t opens_at_us(const struct raft_actor *a)
+{
+    const struct raft_throttle *t = &a->throttle;
+    uint64_t paused_until_us = MIN(raft_apply_lag_pause_until_us(a), t->opened_us + raft_throttle_longest_us(a));
+    bool is_limited = pacer_due_us(&t->gate) > a->now_us && bytes_per_second(a) != UINT64_MAX;
+    return MAX(paused_until_us, is_limited ? pacer_due_us(&t->gate) : 0);
+}
+
 static bool is_closed(const struct raft_actor *a, uint64_t now_us)
 {
     const struct raft_throttle *t = &a->throttle;
-    return now_us < pacer_due_us(&t->gate) && bytes_per_second(a) != UINT64_MAX && a->seen.role == RAFT_LEADER &&
-           !a->stopping && t->waiting_bytes + a->proposals.bytes < a->config.raft.uncommitted_bytes_max / 2;
+    return now_us < opens_at_us(a) && a->seen.role == RAFT_LEADER && !a->stopping &&
+           t->waiting_bytes + a->proposals.bytes < a->config.raft.uncommitted_bytes_max / 2;
 }
 
 void raft_throttle_forward(struct raft_actor *a, struct raft_message *message, uint64_t now_us)
@@ -43,8 +57,7 @@ void raft_throttle_forward(struct raft_actor *a, struct raft_message *message, u
 static void close_gate(struct raft_actor *a, uint64_t now_us)
 {
     struct raft_throttle *t = &a->throttle;
-    uint64_t longest_us =
-        UINT64_C(1000) * MIN(a->config.raft.election_timeout_ms, a->config.request_timeout_ms / REQUEST_TIMEOUT_PARTS);
+    uint64_t longest_us = raft_throttle_longest_us(a);
     const struct pacer_limits limits = {
         .credit_us = spare_memory_is_low(&a->links->spare) ? 0 : longest_us,
         .debt_us = longest_us * (raft_apply_lag_limit(a) != UINT64_MAX ? APPLY_LAG_TIMES : 1),
@@ -63,6 +76,7 @@ void raft_throttle_flush(struct raft_actor *a, uint64_t now_us)
         raft_proposals_forward(a, &t->forwards[i], now_us);
         raft_message_free(&t->forwards[i]);
     }
+    t->opened_us = now_us;
     t->count = 0;
     t->waiting_bytes = 0;
     raft_proposals_flush(a, now_us);
@@ -75,8 +89,8 @@ void raft_throttle_flush(struct raft_actor *a, uint64_t now_us)
 uint64_t raft_throttle_deadline_us(const struct raft_actor *a, uint64_t now_us)
 {
     const struct raft_throttle *t = &a->throttle;
-    bool waits = t->count > 0 || (a->proposals.count > 0 && pacer_due_us(&t->gate) > now_us);
-    return waits ? pacer_due_us(&t->gate) : UINT64_MAX;
+    bool waits = t->count > 0 || (a->proposals.count > 0 && opens_at_us(a) > now_us);
+    return waits ? opens_at_us(a) : UINT64_MAX;
 }
 
 void raft_throttle_free(struct raft_throttle *t)

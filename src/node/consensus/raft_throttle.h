@@ -6,7 +6,7 @@
  *
  * The throttle is a gate. While it is closed, this node's proposals stay in their queue, and those of other nodes wait
  * here as if the network had delayed them. When it opens, all are appended, and it closes for as long as their bytes
- * take at the allowed rate. Reads, heartbeats, lease renewals within their grace, and expiries do not pass the gate.
+ * take at the allowed rate, or as a member needs for its backlog. Reads, heartbeats, lease renewals within their grace, and expiries do not pass the gate.
  *
  * Invariants
  *  1. The gate never stays closed for longer than an election timeout or an eighth of the request timeout (twice
@@ -24,6 +24,7 @@ struct raft_actor;
 /* A zeroed struct is open. */
 struct raft_throttle {
     struct pacer gate;     /* open when it is due */
+    uint64_t opened_us;    /* when it was last open */
     uint64_t delayed_us;   /* when a write last had to wait; 0: never */
     uint64_t unpaid_bytes; /* appended since the gate last opened */
     struct raft_message *forwards;
@@ -37,6 +38,8 @@ void raft_throttle_forward(struct raft_actor *a, struct raft_message *message, u
 void raft_throttle_flush(struct raft_actor *a, uint64_t now_us);
 /* When raft_throttle_flush must be called; UINT64_MAX: after the next message. */
 uint64_t raft_throttle_deadline_us(const struct raft_actor *a, uint64_t now_us);
+/* How long the gate may stay closed (invariant 1). */
+uint64_t raft_throttle_longest_us(const struct raft_actor *a);
 void raft_throttle_free(struct raft_throttle *t);
 
 #endif
