@@ -20,7 +20,7 @@
 #define RANGE_KEYS  100
 #define WATCHERS    50
 #define START_STEPS 5000 /* the node listens for a cluster, creates one and elects itself */
-#define FLUSH_STEPS 600  /* after writes: they reach kv.db, and the log is trimmed */
+#define FLUSH_STEPS 2600 /* after writes: they reach kv.db, and the log is trimmed */
 #define STEPS_MAX   100000
 
 #define FRAME_HEADER_BYTES 9
