@@ -2,13 +2,14 @@
 # The benchmarks, and the count of instructions. docs/benchmarks.md has their methods.
 
 define BENCHMARKS
-make bench [NAME=requests] [ETCD=PROGRAM] [BENCH="OPTION..."]
+make bench [NAME=requests] [ETCD=PROGRAM] [OXIA=PROGRAM] [BENCH="OPTION..."]
 
 ETCD names the etcd binary to compare with (default: Debian's). BENCH passes options to the benchmark. NAME is one of:
 
   requests    transactions, keepalives, lists, partitions and TLS handshakes
   rented      simulated cloud disks and links, value sizes and small reads; needs root
   sustained   throughput and file sizes at full load, once the files have stopped growing; needs root
+  rivals      sustained puts beside etcd, Oxia and ZooKeeper; OXIA names the binary of Oxia
   sizing      CPU, memory, disk and network use at fixed write rates; needs root
   overload    goodput beyond the capacity, and the recovery; needs root
   tail        tail latency of puts, also during a snapshot, a large delete and a compaction
@@ -34,13 +35,14 @@ ETCD names the etcd binary to compare with (default: Debian's). BENCH passes opt
   etcd-files  migrating a million keys from etcd and back
   all         all that are stored in docs/benchmarks.json, which they update; about six hours
 endef
-BENCH_BESIDE_ETCD := requests rented sustained overload tail start growth curves scale sick timeline pages tls replace
+BENCH_BESIDE_ETCD := requests rented sustained rivals overload tail start growth curves scale sick timeline pages tls replace
 BENCH_ON_PAGE     := capacity partitions backup requests rented sustained sizing overload tail start growth scale sick timeline http replace cold costs
 BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files cold sizing costs
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)
 BENCH_SCRIPT := tests/bench/$(subst -,_,$(patsubst http,plain_http,$(patsubst requests,targets,$(BENCH_NAME)))).py
 BENCH_ETCD   := $(and $(ETCD),$(filter $(BENCH_NAME),$(BENCH_BESIDE_ETCD)),--etcd "$(ETCD)")
+BENCH_OXIA   := $(and $(OXIA),$(filter rivals,$(BENCH_NAME)),--oxia "$(OXIA)")
 
 .PHONY: bench $(BENCH_NAMES:%=bench-%)
 bench:
@@ -52,9 +54,9 @@ else ifeq ($(BENCH_NAME),all)
 else ifneq ($(words $(filter $(BENCH_NAME),$(BENCH_NAMES))),1)
 	$(error there is no benchmark "$(BENCH_NAME)"; make bench NAME=list shows them)
 else
-	@.ci/deps bench
+	@.ci/deps bench $(filter rivals,$(BENCH_NAME))
 	@$(MAKE) -j$(CORES) all build/load build/steady build/web_load $(OUT)/tests/bench/sequencer build/slow_disk
-	@/usr/bin/python3 $(BENCH_SCRIPT) $(BENCH_ETCD) $(BENCH)
+	@/usr/bin/python3 $(BENCH_SCRIPT) $(BENCH_ETCD) $(BENCH_OXIA) $(BENCH)
 endif
 
 # `make bench-tail` is the older way to write `make bench NAME=tail`.

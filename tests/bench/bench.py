@@ -48,6 +48,7 @@ class System:
     """Three nodes, started and healthy."""
 
     name: str
+    protocol = "etcd"  # as in load/main.go
     directory: str
     addresses: list[str]
     pids: list[int]

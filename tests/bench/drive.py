@@ -87,7 +87,8 @@ def timed(system: bench.System, seconds: int, warm_up_s: float, *words: object) 
 @contextlib.contextmanager
 def go_load(system: bench.System, work: str, **flags: int) -> Iterator[Callable[[float], dict[str, float]]]:
     """Prepares the work at all nodes. Gives a function that runs it for some seconds and returns its figures."""
-    words = [LOAD, "-endpoints", ",".join(system.addresses), *(f"-{name.replace('_', '-')}={n}" for name, n in flags.items()), work]
+    words = [LOAD, "-endpoints", ",".join(system.addresses), "-protocol", system.protocol,
+             *(f"-{name.replace('_', '-')}={n}" for name, n in flags.items()), work]
     with bench.e2e.start_process(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0) as process:
         def answer() -> dict[str, float]:
             line = process.stdout.readline().decode() if select.select([process.stdout], [], [], LIMIT_S)[0] else "it did not end"

@@ -3,6 +3,7 @@ module holdfast/bench
 go 1.27
 
 require (
+	github.com/go-zookeeper/zk v1.0.4
 	go.etcd.io/bbolt v1.5.1
 	go.etcd.io/etcd/client/v3 v3.7.5
 	google.golang.org/grpc v1.86.0

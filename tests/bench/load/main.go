@@ -32,12 +32,15 @@ var (
 	filled     = flag.Bool("filled", false, "put: the keys exist already")
 	deadlineMs = flag.Int("deadline-ms", 1000, "flood: of each attempt")
 	listKeys   = flag.Int("list-keys", 10000, "cold-list: number of keys in a list")
+	protocol   = flag.String("protocol", "etcd", "put: also oxia or zookeeper")
+	lingerMs   = flag.Int("linger-ms", 5, "how long Oxia's client waits for more puts")
 	seed       = flag.Int("seed", 0, "of the workers' random numbers")
 )
 
 type worker struct {
 	number     int
 	connection *grpc.ClientConn
+	rival      store // nil: the server has etcd's API
 	random     *rand.Rand
 	value      []byte
 	request    func()
@@ -113,19 +116,25 @@ func main() {
 		return
 	}
 	var connections []*grpc.ClientConn
+	var stores []store
 	for address := range strings.SplitSeq(*endpoints, ",") {
-		connections = append(connections, connect(address))
+		if *protocol == "etcd" {
+			connections, stores = append(connections, connect(address)), append(stores, nil)
+			continue
+		}
+		expect(rivals[*protocol] != nil && flag.Arg(0) == "put", "the other protocols are oxia and zookeeper, only for put")
+		connections, stores = append(connections, nil), append(stores, rivals[*protocol](address))
 	}
 	if flag.Arg(0) == "flood" {
 		runFlood(connections)
 		return
 	}
 	prepare := works[flag.Arg(0)]
-	expect(prepare != nil, "usage: load [OPTIONS] put | swap | keepalive | kubernetes | cold-list | cold-swap | flood | file PATH")
+	expect(prepare != nil, "usage: load [OPTIONS] put | put-many | swap | keepalive | kubernetes | cold-list | cold-swap | flood | file PATH")
 	expect(0 < *atOnce && *atOnce <= *keyCount, "each worker needs a key")
 	workers := make([]*worker, *atOnce)
 	for n := range workers {
-		workers[n] = &worker{number: n, connection: connections[n%len(connections)],
+		workers[n] = &worker{number: n, connection: connections[n%len(connections)], rival: stores[n%len(stores)],
 			random: rand.New(rand.NewSource(int64(*seed**atOnce + n + 1))), value: make([]byte, *valueBytes)}
 	}
 	together(workers, func(w *worker) { w.request = prepare(w) })

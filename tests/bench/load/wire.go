@@ -46,6 +46,24 @@ func (m message) find(path ...uint64) uint64 {
 	return 0
 }
 
+// all returns the contents of a repeated field that is not a number.
+func (m message) all(field uint64) (found []message) {
+	for len(m) > 0 {
+		tag, tagSize := binary.Uvarint(m)
+		size, sizeSize := binary.Uvarint(m[tagSize:])
+		expect(sizeSize > 0, "an answer is malformed")
+		m = m[tagSize+sizeSize:]
+		if tag&7 != lengthDelimited {
+			continue
+		}
+		if tag>>3 == field {
+			found = append(found, m[:size])
+		}
+		m = m[size:]
+	}
+	return found
+}
+
 type codec struct{}
 
 func (codec) Name() string                  { return "proto" }

@@ -9,8 +9,8 @@ import (
 	"fmt"
 )
 
-var works = map[string]func(*worker) func(){"put": puts, "swap": swaps, "keepalive": keepalives, "kubernetes": kubernetes,
-	"cold-list": coldLists, "cold-swap": coldSwaps}
+var works = map[string]func(*worker) func(){"put": puts, "put-many": manyPuts, "swap": swaps, "keepalive": keepalives,
+	"kubernetes": kubernetes, "cold-list": coldLists, "cold-swap": coldSwaps}
 
 // keyOf names keys as `holdfastctl bench` does.
 func keyOf(number int) []byte {
@@ -38,12 +38,30 @@ func (w *worker) share() []int {
 
 func puts(w *worker) func() {
 	put := func(number int) { w.call("KV/Put", putRequest(keyOf(number), w.freshValue(), 0)) }
+	if w.rival != nil {
+		put = func(number int) { w.rival(string(keyOf(number)), w.freshValue()) }
+	}
 	if !*filled {
 		for _, number := range w.share() {
 			put(number)
 		}
 	}
 	return func() { put(w.random.Intn(*keyCount)) }
+}
+
+// Each transaction puts one random key from each hundredth of the keys, because it must not have a key twice.
+func manyPuts(w *worker) func() {
+	const puts, success, requestPut = 100, 2, 2
+	stride := *keyCount / puts
+	expect(stride > 0, "a transaction needs 100 keys")
+	return func() {
+		var txn message
+		for i := range puts {
+			put := putRequest(keyOf(i*stride+w.random.Intn(stride)), w.freshValue(), 0)
+			txn = txn.bytes(success, message{}.bytes(requestPut, put))
+		}
+		w.call("KV/Txn", txn)
+	}
 }
 
 // A worker changes only its own keys, so each comparison holds.
