@@ -418,7 +418,7 @@ static void the_wal_keeps_its_size_when_a_member_falls_behind(void)
     }
     uint64_t bytes = wal_file_bytes();
     CU_ASSERT(bytes > 32 << 20);
-    for (int mib = 1; mib <= 70; mib++) {
+    for (int mib = 1; mib <= 145; mib++) {
         append(0, 1, 1 << 20, 0);
         CU_ASSERT(wal_file_bytes() >= bytes);
     }
@@ -430,9 +430,9 @@ static void a_long_log_is_copied_in_small_steps(void)
 {
     begin_with_blocks();
     append(1, 10, 30000, 0);
-    for (int mib = 1; mib <= 70; mib++) {
+    for (int mib = 1; mib <= 145; mib++) {
         append(0, 1, 1 << 20, 0);
-        CU_ASSERT_TRUE(figures().wal_bytes < (mib < 55 ? 22U : 6U) << 20);
+        CU_ASSERT_TRUE(figures().wal_bytes < (mib < 127 ? 22U : 6U) << 20);
     }
     append(0, 2, 10, 1);
     give_back(false);
