@@ -34,13 +34,13 @@ static void snapshot_made(struct raft_harness *h, uint64_t node, uint64_t index,
     raft_harness_round(h);
 }
 
-static void chunk_made(struct raft_harness *h, uint64_t node, uint64_t index, uint64_t offset)
+static void chunk_made(struct raft_harness *h, uint64_t node, uint64_t index, uint64_t saved_bytes)
 {
     struct snapshot_chunk *m = MSG_NEW(struct snapshot_chunk, RAFT_SNAPSHOT_CHUNK, release_snapshot_chunk);
     m->member = HARNESS_ID(node);
     m->index = index;
     m->term = raft_term_at(h->raft->core, index);
-    m->offset = offset;
+    m->saved_bytes = saved_bytes;
     m->total_bytes = 100;
     m->content = bytes_copy(view_of_text("content"));
     ACTOR_SEND(h->actor, m);
@@ -116,6 +116,29 @@ static void who_lacks_the_start_is_sent_all(void)
     CU_ASSERT_EQUAL(progress.match_index, index);
     CU_ASSERT_EQUAL(h.snapshots_asked, 1);
     raft_harness_destroy(&h);
+}
+
+/* The write rate that the leader allows, with so much room on its disk beside the saved pages; 0: any. */
+static uint64_t limit_with(uint64_t saved_bytes, uint64_t room_bytes)
+{
+    struct raft_harness h;
+    uint64_t index = sending(&h);
+    struct raft_space *space = MSG_NEW(struct raft_space, RAFT_SPACE, NULL);
+    space->usage = (struct disk_usage){.free_bytes = room_bytes, .room_bytes = room_bytes};
+    ACTOR_SEND(h.actor, space);
+    chunk_made(&h, 3, index, saved_bytes);
+    raft_harness_run(&h, HARNESS_SECOND / 2);
+    uint64_t limit = h.raft->catch_up.limit;
+    raft_harness_destroy(&h);
+    return limit;
+}
+
+/* The log is short, so it alone would throttle nothing. */
+static void saved_pages_throttle_writes_on_a_small_disk(void)
+{
+    CU_ASSERT_EQUAL(limit_with(1 << 20, 100 << 20), 0);
+    CU_ASSERT_EQUAL(limit_with(100 << 20, UINT64_C(10) << 30), 0);
+    CU_ASSERT_NOT_EQUAL(limit_with(100 << 20, 100 << 20), 0);
 }
 
 /* Chunks of another snapshot, answers about another one, or for a member that needs none: they are ignored. */
@@ -387,8 +410,8 @@ static void done_is_said_when_raft_db_stands_for_it(void)
     raft_harness_destroy(&h);
 }
 
-SUITE("node: snapshots", TEST(who_lacks_the_start_is_sent_all), TEST(what_belongs_to_another_is_dropped),
-      TEST(a_cut_transfer_goes_on), TEST(a_failed_one_is_made_again_later), TEST(a_former_leader_finishes_its_transfer),
-      TEST(chunks_of_the_leader_are_taken), TEST(only_the_leader_displaces_another_sender),
-      TEST(a_table_is_emptied_only_if_two_others_are_intact), TEST(what_is_not_newer_is_not_needed),
-      TEST(done_is_said_when_raft_db_stands_for_it))
+SUITE("node: snapshots", TEST(who_lacks_the_start_is_sent_all), TEST(saved_pages_throttle_writes_on_a_small_disk),
+      TEST(what_belongs_to_another_is_dropped), TEST(a_cut_transfer_goes_on), TEST(a_failed_one_is_made_again_later),
+      TEST(a_former_leader_finishes_its_transfer), TEST(chunks_of_the_leader_are_taken),
+      TEST(only_the_leader_displaces_another_sender), TEST(a_table_is_emptied_only_if_two_others_are_intact),
+      TEST(what_is_not_newer_is_not_needed), TEST(done_is_said_when_raft_db_stands_for_it))
