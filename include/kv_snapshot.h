@@ -75,8 +75,8 @@ struct kv_writer;
 MUST_USE enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t slot, struct kv_frozen *out);
 /* Stops saving pages; harmless if the slot is not in use. A snapshot stays readable if the writer is closed instead. */
 void kv_writer_thaw(struct kv_writer *w, uint32_t slot);
-/* Call it after each freeze, and regularly while the disk is tight. A snapshot fails with ERR_DISK_FULL before its saved
- * pages make the disk short of space. If the disk is short already, it may save a few. */
+/* Call it after each freeze, and regularly while the disk is tight. A snapshot fails with ERR_DISK_FULL before its
+ * saved pages make the disk short of space. If the disk is short already, it may save a few. */
 void kv_writer_limit_saved_pages(struct kv_writer *w, const struct disk_usage *disk);
 
 struct kv_snapshot_facts {

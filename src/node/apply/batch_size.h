@@ -2,8 +2,8 @@
 /* batch_size.h: when a batch goes to kv.db, if the operator has not set kv.flush_interval_ms or kv.flush_changes_max.
  *
  * In a large store each changed key is on a page of its own, and the flush actor would write all the time. In a larger
- * batch more keys share a page. So the age follows the time and the pages of the last batch. The number of changes follows the
- * pages that it wrote, because these take memory, and room in the WAL. If the clients begin to write scattered keys,
+ * batch more keys share a page. So the age follows the time and the pages of the last batch. The number of changes
+ * follows those pages too, because they take memory, and room in the WAL. If the clients begin to write scattered keys,
  * the misses of the key cache end the batch early (kv_limits.batch_misses_max). */
 #ifndef HOLDFAST_APPLY_BATCH_SIZE_H
 #define HOLDFAST_APPLY_BATCH_SIZE_H

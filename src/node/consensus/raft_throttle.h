@@ -6,7 +6,8 @@
  *
  * The throttle is a gate. While it is closed, this node's proposals stay in their queue, and those of other nodes wait
  * here as if the network had delayed them. When it opens, all are appended, and it closes for as long as their bytes
- * take at the allowed rate, or as a member needs for its backlog. Reads, heartbeats, lease renewals within their grace, and expiries do not pass the gate.
+ * take at the allowed rate, or as a member needs for its backlog. Reads, heartbeats, lease renewals within their grace,
+ * and expiries do not pass the gate.
  *
  * Invariants
  *  1. The gate never stays closed for longer than an election timeout or an eighth of the request timeout (twice

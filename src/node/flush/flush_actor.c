@@ -377,7 +377,7 @@ static bool work_some(struct flush_actor *a, uint64_t now_us)
 /* When to return the next slice of free pages. Compaction goes first, because it frees more pages. */
 static uint64_t give_back_at_us(const struct flush_actor *a)
 {
-    if (!a->may_give_back || a->waiting_count > 0 || kv_writer_has_dead_rows(a->writer)) {
+    if (!a->may_give_back || a->waiting_count > 0 || kv_writer_compacting(a->writer)) {
         return UINT64_MAX;
     }
     return a->disk.low || a->quiet_at_us < a->slice_at_us ? a->slice_at_us : a->quiet_at_us;

@@ -109,8 +109,7 @@ static uint64_t mean_row_bytes(const struct kv_compact *c)
     return c->sample_bytes / MAX(c->sample_rows, UINT64_C(1));
 }
 
-/* How many dead rows may stay. It leaves a quarter of the window free, so that a batch can collect its share at once.
- */
+/* How many dead rows may stay. A quarter of the window stays free, so that a batch can collect its share at once. */
 static uint64_t slack_rows(const struct kv_compact *c)
 {
     uint64_t row_bytes = mean_row_bytes(c) + COMPACT_ROW_BYTES;
