@@ -73,8 +73,12 @@ def targets(run: Comparison) -> Iterator[list[str]]:
     yield target(f"{txn}, p99 vs. median", run.median("holdfast", f"{txn}, {P99}"), run.median("holdfast", f"{txn}, {MEDIAN}"), most=5)
 
 
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--oxia", default="oxia", metavar="PROGRAM")
+
+
 def main() -> None:
-    run = Comparison("rivals", __doc__, list(CASES), lambda parser: parser.add_argument("--oxia", default="oxia", metavar="PROGRAM"),
+    run = Comparison("rivals", __doc__, list(CASES), add_options,
                      rounds=(5, 1, "figures are medians over the rounds"), warm=(30, 2, "seconds of load that do not count"),
                      seconds=(20, 2, "of load that count"))
     versions = [] if run.options.alone else [[Oxia.name, Oxia.use(run.options.oxia)], [ZooKeeper.name, ZooKeeper.version()]]
