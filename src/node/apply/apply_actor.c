@@ -85,7 +85,6 @@ struct apply_actor {
     struct waiting_snapshot *snapshots; /* in the order in which they came, which is the order of their indexes */
     size_t snapshot_count, snapshot_capacity;
     int64_t held_revision;  /* as in the last FLUSH_HOLD; INT64_MAX: none */
-    bool is_awaited;        /* as in the last FLUSH_HOLD */
     uint64_t sealed_index;  /* last index in the batch that was sent to flush last */
     uint64_t sealed_us;     /* when that batch was sent */
     uint64_t flushed_index; /* kv.db holds everything up to here */
@@ -122,6 +121,7 @@ struct apply_actor {
     uint64_t sequencer_changes;         /* kv_system_changes when it was sent last */
     uint64_t times_changes;             /* kv_system_changes when RAFT_TIMES was last considered; UINT64_MAX: never */
     bool adapts_age, adapts_changes;    /* the operator has not set these limits of a batch (batch_size.h) */
+    bool is_awaited;                    /* as in the last FLUSH_HOLD */
     bool overlay_full_logged;
     bool flush_stalled; /* APPLY_FLUSH_STALLED has come for the batch that flush has */
     bool stopping;
