@@ -479,7 +479,7 @@ bool election_is_sticky(struct raft *r, const struct raft_message *m);
 
 /* ---- follower.c -------------------------------------------------------------------------------------- */
 
-/* An append of the current term. The entries stay the caller's. */
+/* An append of the current term. The log may take the entries, and then m->entries is NULL. */
 void follower_on_append(struct raft *r, struct raft_message *m);
 void follower_refuse_old_term(struct raft *r, const struct raft_message *m);
 void follower_forget_leader(struct raft *r);
