@@ -147,6 +147,7 @@ struct daemon {
     struct machine_memory memory;
     struct listener_sockets sockets;
     uint64_t boot_id;
+    int64_t jump_revision; /* set by raise_revision */
     bool accept_damaged_log, as_etcd, starts_again;
     const char *config_path;
     struct archive_check archive;
@@ -188,7 +189,7 @@ static void create_clients(struct daemon *d)
                                                .actors = &d->actors};
     d->actors.relay = d->actors.clients[relay.client_index] = relay_actor_create(&relay);
     size_t last = d->actors.client_count++;
-    d->actors.multi = d->actors.clients[last] = multi_actor_create(last, &d->config, &d->actors);
+    d->actors.multi = d->actors.clients[last] = multi_actor_create(last, &d->config, d->jump_revision, &d->actors);
 }
 
 /* Create a peer actor for each listed member, and spare ones for nodes that join later. */
@@ -620,18 +621,19 @@ static enum exit_code judge_table(const struct daemon *d)
 static enum exit_code raise_revision(struct daemon *d, bool lost_writes)
 {
     struct problem problem = {""};
-    int64_t revision = 0;
     node_stores_close(&d->stores);
-    enum err error = recover_jump(&d->config, lost_writes, wall_clock_us() / 1000, random_id(), &revision, &problem);
+    enum err error =
+        recover_jump(&d->config, lost_writes, wall_clock_us() / 1000, random_id(), &d->jump_revision, &problem);
     enum exit_code code = node_exit_code(error);
     if (code == EXIT_CODE_OK) {
         code = node_stores_open(&d->config, random_id(), d->accept_damaged_log, &d->stores, &problem);
     }
     if (code != EXIT_CODE_OK) {
         fprintf(stderr, "holdfastd: %s\n", problem.text);
-    } else if (revision != 0) {
+    } else if (d->jump_revision != 0) {
         log_event(LOG_NOTICE, "revision raised",
-                  "revision=%" PRId64 " reason=\"clients may have seen later writes, so they must resync\"", revision);
+                  "revision=%" PRId64 " reason=\"clients may have seen later writes, so they must resync\"",
+                  d->jump_revision);
     }
     return code;
 }

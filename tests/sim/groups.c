@@ -110,7 +110,7 @@ static void create_multi(struct cluster *c, size_t node, const struct peer_hello
 {
     struct machine *m = &c->machines[node];
     struct node_actors *a = m->actors;
-    struct actor *multi = multi_actor_create(a->client_count + 1, &m->config, a);
+    struct actor *multi = multi_actor_create(a->client_count + 1, &m->config, 0, a);
     a->multi = c->whole != NULL ? multi : NULL;
     const struct relay_actor_settings relay = {.client_index = a->client_count++,
                                                .config = &m->config,

@@ -200,8 +200,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         requester_take_barrier(&a->requester, (const struct client_barrier *)m);
         break;
     case MULTI_COMPACTED:
-        a->compacted = ((const struct client_compacted *)m)->revision;
-        multi_watch_reach(a, a->compacted);
+        a->compacted = MAX(a->compacted, ((const struct client_compacted *)m)->revision);
+        multi_watch_reach(a, ((const struct client_compacted *)m)->revision);
         break;
     case MULTI_RELOAD:
         take_config(a, &((const struct reloaded *)m)->config);
@@ -276,7 +276,8 @@ static const struct actor_ops multi_ops = {
     .destroy = destroy,
 };
 
-struct actor *multi_actor_create(size_t client_index, const struct config *config, const struct node_actors *actors)
+struct actor *multi_actor_create(size_t client_index, const struct config *config, int64_t jump_revision,
+                                 const struct node_actors *actors)
 {
     ASSERT(client_index < CLIENTS_MAX);
     struct multi_actor *a = mem_zalloc(sizeof(*a));
@@ -284,6 +285,7 @@ struct actor *multi_actor_create(size_t client_index, const struct config *confi
         .self = a, .index = client_index, .routes = &a->routes, .deadlines = &a->deadlines, .now_us = &a->now_us};
     a->config = *config;
     a->links = actors;
+    a->compacted = jump_revision;
     a->armed_us = UINT64_MAX;
     a->retry.expired = multi_watch_retry;
     a->progress.expired = multi_watch_tick;

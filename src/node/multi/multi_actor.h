@@ -16,8 +16,10 @@
 #include "config.h"
 #include "node/node_actors.h"
 
-/* client_index: its place in actors->clients. config: copied. */
-struct actor *multi_actor_create(size_t client_index, const struct config *config, const struct node_actors *actors);
+/* client_index: its place in actors->clients. config: copied. jump_revision: the node has raised the revision to this
+ * one at its start (revision_jump.h), but has not applied that entry yet; 0: it has not. */
+struct actor *multi_actor_create(size_t client_index, const struct config *config, int64_t jump_revision,
+                                 const struct node_actors *actors);
 
 /* ---- for tests and the simulator ----------------------------------------------------------------------- */
 

@@ -152,7 +152,7 @@ static int64_t header_of(const struct multi_actor *a, const struct multi_watcher
  * the data groups only after group 0, so they cannot tell at first. */
 static int64_t resync_revision(const struct multi_actor *a, const struct watch_create *request)
 {
-    if (request->start_revision >= REVISION_JUMP_MIN && request->start_revision < a->compacted) {
+    if (a->compacted >= REVISION_JUMP_MIN && request->start_revision != 0 && request->start_revision < a->compacted) {
         return a->compacted;
     }
     return watch_table_is_abandoned(request, a->known) ? MAX(a->known, 1) : 0;

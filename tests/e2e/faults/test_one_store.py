@@ -29,10 +29,11 @@ def health(node):
 
 
 def first_of_watch(node, start_revision):
-    """The response that follows the creation of a watch."""
+    """The response that follows the creation of a watch, which begins as soon as the node listens."""
     request = json.dumps({"create_request": {"key": web.b64("k"), "start_revision": start_revision}})
-    with web.Stream(node.client_address, "POST", "/v3/watch", request) as stream:
+    with e2e.wait_until(lambda: web.Stream(node.client_address, "POST", "/v3/watch", request), "the node listens") as stream:
         assert stream.json()["result"]["created"]
+        node.wait_healthy()
         node.client.put("k", "for the watcher")
         return stream.json()["result"]
 
@@ -423,6 +424,7 @@ class Revisions(Base):
             one.wipe()
             os.rename(older, one.data_dir)
             one.start(args=["--accept-damaged-log"])
+            self.assertIn("compact_revision", first_of_watch(one, seen + 1))  # before the node has applied the jump
             self.check_after(one, seen)
             self.cluster.close()
 

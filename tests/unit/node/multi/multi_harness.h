@@ -135,7 +135,7 @@ static inline void harness_open(struct multi_harness *h, uint64_t seed)
     h->actors.client_count = MULTI_CLIENT + 1;
     h->actors.clients[0] = h->client;
     h->multi = h->actors.clients[MULTI_CLIENT] = h->actors.multi =
-        multi_actor_create(MULTI_CLIENT, &h->config, &h->actors);
+        multi_actor_create(MULTI_CLIENT, &h->config, 0, &h->actors);
     harness_store_open(&h->reference, NULL);
     for (size_t i = 0; i < MULTI_GROUPS; i++) {
         struct harness_group *g = &h->groups[i];

@@ -463,7 +463,7 @@ static void kill_coordinator(struct test *t)
         }
     }
     empty_queue(h->multi);
-    struct actor *next = multi_actor_create(MULTI_CLIENT, &h->config, &h->actors);
+    struct actor *next = multi_actor_create(MULTI_CLIENT, &h->config, 0, &h->actors);
     h->multi->ops = next->ops;
     h->multi->self = next->self;
     next->ops = NULL;

@@ -8,6 +8,7 @@
 #include "multi_harness.h"
 #include "node/multi/multi_watch.h"
 
+#include "revision_jump.h"
 #include "watch.h"
 #include "long_run.h"
 
@@ -635,7 +636,25 @@ static void a_compaction_behind_the_progress_cancels_nothing(void)
     mem_free(f);
 }
 
-SUITE("node multi watch", TEST(a_compaction_behind_the_progress_cancels_nothing), TEST(each_event_once_and_in_order),
+/* The data groups learn of a jump only later, and would let the watcher wait for revisions that were skipped. */
+static void a_watcher_from_before_the_first_jump_must_resync(void)
+{
+    struct fixture *f = mem_zalloc(sizeof(*f));
+    harness_open(&f->h, 4);
+    struct client_compacted *jump = MSG_NEW(struct client_compacted, CLIENT_COMPACTED, NULL);
+    jump->revision = REVISION_JUMP_MIN + 1;
+    ACTOR_SEND(f->h.multi, jump);
+    struct watcher_model *w = &f->watchers[f->watcher_count++];
+    *w = (struct watcher_model){.id = 1, .end_key = 4, .from = f->h.revision + 20};
+    add_watcher(f, w, false);
+    run(f, 300);
+    CU_ASSERT_EQUAL(f->compacted, 1);
+    harness_close(&f->h);
+    mem_free(f);
+}
+
+SUITE("node multi watch", TEST(a_watcher_from_before_the_first_jump_must_resync),
+      TEST(a_compaction_behind_the_progress_cancels_nothing), TEST(each_event_once_and_in_order),
       TEST(each_event_once_or_compacted), TEST(each_event_once_while_memory_is_low),
       TEST(trap_15_a_silent_group_delays_only_its_watchers), TEST(progress_reaches_the_revision_of_the_cluster),
       TEST(a_watcher_waits_for_groups_that_do_not_run_yet), TEST(watchers_of_one_range_share_their_parts))
