@@ -85,7 +85,6 @@ struct kv_snapshot_facts {
     uint64_t unknown_leases; /* named by keys of kv_merged_fill; they end a second after a restore */
     uint64_t bytes;          /* of the file */
     uint64_t verified_bytes; /* grows with each slice of the verification, to roughly `bytes` */
-    uint64_t saved_bytes;    /* the size of the writer's file of saved pages, as of the last read or verification */
     bool verified;           /* all rows are intact. Until then, no receiver may get the end of the file */
     bool sums_differ;        /* `history` may have a stale row that `current` hides, so an export could be wrong */
     bool has_checksums;
@@ -97,6 +96,8 @@ struct kv_snapshot_facts {
 MUST_USE enum err kv_snapshot_open(const char *data_dir, const struct kv_frozen *frozen, struct kv_snapshot **out);
 /* Borrowed from the snapshot. */
 const struct kv_snapshot_facts *kv_snapshot_facts(const struct kv_snapshot *s);
+/* The size of the writer's file of saved pages, as of the last read. */
+uint64_t kv_snapshot_saved_bytes(const struct kv_snapshot *s);
 MUST_USE enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size);
 /* Verifies the next slice of rows. Call it until the facts say `verified`. */
 MUST_USE enum err kv_snapshot_verify(struct kv_snapshot *s);
@@ -104,9 +105,8 @@ MUST_USE enum err kv_snapshot_verify(struct kv_snapshot *s);
 bool kv_snapshot_verify_is_due(const struct kv_snapshot *s);
 
 struct kv_scrub_progress {
-    uint64_t read_bytes;  /* from the disk, so far */
-    uint64_t saved_bytes; /* the size of the writer's file of saved pages */
-    uint32_t permille;    /* below 1000 */
+    uint64_t read_bytes; /* from the disk, so far */
+    uint32_t permille;   /* below 1000 */
     bool done;
 };
 /* Call it first, to verify what the disk has instead of sending it. structure_bytes_max: as in kv_check.h. */

@@ -46,10 +46,15 @@ static inline uint64_t apply_pace_due_us(const struct apply_pace *p, uint64_t ar
     return MIN(pacer_due_us(&p->pacer), arrived_us + APPLY_PACE_WAIT_MAX_US);
 }
 
+static inline uint64_t apply_pace_overlay_bytes(uint64_t entry_count, uint64_t entry_bytes)
+{
+    return APPLY_PACE_ENTRY_BYTES * entry_count + 2 * entry_bytes;
+}
+
 /* Counts an applied entry. True: call apply_pace_step. */
 static inline bool apply_pace_count(struct apply_pace *p, size_t entry_bytes)
 {
-    p->unpaid_bytes += APPLY_PACE_ENTRY_BYTES + 2 * entry_bytes;
+    p->unpaid_bytes += apply_pace_overlay_bytes(1, entry_bytes);
     return p->unpaid_bytes >= APPLY_PACE_STEP_BYTES;
 }
 
@@ -74,8 +79,7 @@ static inline uint64_t apply_pace_drained_us(const struct apply_pace *p, uint64_
     if (entry_count == 0 || pacer_due_us(&p->pacer) <= now_us) {
         return 0;
     }
-    uint64_t bytes = APPLY_PACE_ENTRY_BYTES * entry_count + 2 * entry_bytes;
-    return pacer_due_us(&p->pacer) + bytes * p->step_us / p->step_bytes;
+    return pacer_due_us(&p->pacer) + apply_pace_overlay_bytes(entry_count, entry_bytes) * p->step_us / p->step_bytes;
 }
 
 #endif

@@ -346,7 +346,7 @@ static void send_chunk(struct snapshot_outgoing *o, const struct receiver *r, st
     m->offset = r->offset;
     m->total_bytes = facts->bytes;
     m->verified_bytes = waits_for_verification(r) ? facts->verified_bytes : 0;
-    m->saved_bytes = facts->saved_bytes;
+    m->saved_bytes = kv_snapshot_saved_bytes(r->slot->snapshot);
     m->content = content;
     m->done = last;
     ACTOR_SEND(o->links->raft, m);

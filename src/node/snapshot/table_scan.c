@@ -173,7 +173,8 @@ static uint64_t pause_us(const struct table_scan *s, uint64_t bytes, uint64_t to
     }
     uint64_t paced_us = MAX(bytes * 1000000 / s->bytes_per_second, pacer_cycle_us(took_us, SCAN_SLOW_PERCENT));
     if (s->stage == SCAN_OF_IMAGE) {
-        bool hurries = s->progress.saved_bytes * SAVED_SHARE > s->progress.read_bytes;
+        uint64_t saved_bytes = s->slot.state == SLOT_READY ? kv_snapshot_saved_bytes(s->slot.snapshot) : 0;
+        bool hurries = saved_bytes * SAVED_SHARE > s->progress.read_bytes;
         return hurries ? pacer_cycle_us(took_us, SCAN_HURRY_PERCENT) : paced_us;
     }
     /* At a fixed pace, it would never overtake a client that appends keys faster. So it accelerates with each lap. */

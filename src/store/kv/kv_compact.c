@@ -142,6 +142,17 @@ static void forgive_debt(struct kv_compact *c)
     c->debt = kv_compact_is_due(c) ? c->debt : 0;
 }
 
+/* Holds between transactions. */
+static void kv_compact_check(const struct kv_compact *c)
+{
+    ASSERT(c->phase != COMPACT_COMMIT);
+    ASSERT(c->target <= c->wanted && c->wanted <= c->durable && c->wanted <= c->held);
+    ASSERT(c->looked >= c->meta->state.compact_progress);
+    ASSERT(c->phase != COMPACT_IDLE || (c->sweep.superseded.count == 0 && c->sweep.deletions.count == 0));
+    ASSERT(c->phase != COMPACT_DELETIONS || change_list_length(&c->sweep.superseded) == 0); /* invariant 2 */
+    ASSERT(c->debt == 0 || kv_compact_is_due(c));
+}
+
 void kv_compact_defer(struct kv_compact *c, bool defers)
 {
     c->is_deferred = defers;
@@ -344,8 +355,9 @@ void kv_compact_settle(struct kv_compact *c, enum err error)
         c->done = MAX(c->done, change_revision(c->sweep_end + 1) - 1);
         window_clear(&c->sweep);
     }
-    c->debt = error == OK ? c->debt : 0;
-    forgive_debt(c);
+    if (error != OK || !kv_compact_is_due(c)) {
+        c->debt = 0;
+    }
 }
 
 /* ---- a batch's share -------------------------------------------------------------------------------- */
@@ -363,6 +375,7 @@ static uint64_t slack_bytes(const struct kv_compact *c, const struct kv_batch *b
 
 enum err kv_compact_charge(struct kv_compact *c, const struct kv_batch *batch)
 {
+    kv_compact_check(c);
     if (batch->history_count > 0 && batch->compact_revision > 0) {
         c->slack_bytes = slack_bytes(c, batch);
     }
@@ -422,9 +435,8 @@ enum err kv_compact_slice(struct kv_compact *c)
     if (c->rows.db->failed) {
         return db_failure(c->rows.db);
     }
-    ASSERT(c->phase != COMPACT_COMMIT);
+    kv_compact_check(c);
     if (!kv_compact_is_due(c)) {
-        ASSERT(c->debt == 0);
         return OK;
     }
     if (should_look(c)) {

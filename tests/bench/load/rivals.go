@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -24,24 +23,19 @@ type store func(key string, value []byte)
 var rivals = map[string]func(address string) store{"oxia": connectOxia, "zookeeper": connectZooKeeper}
 
 // The limits of a batch are the defaults of Oxia's Go client.
-const oxiaBatchPuts, oxiaBatchBytes, oxiaNamespace = 1000, 128 << 10, "default"
+const oxiaBatchPuts, oxiaBatchBytes = 1000, 128 << 10
+
+const oxiaService, oxiaNamespace = "/io.oxia.proto.v1.OxiaClient/", "default"
 
 type oxiaPut struct {
 	request message
 	done    chan struct{}
 }
 
-func openOxia(ctx context.Context, address, method string) grpc.ClientStream {
-	both := &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
-	stream, err := connect(address).NewStream(ctx, both, "/io.oxia.proto.v1.OxiaClient/"+method)
-	check(err)
-	return stream
-}
-
 // writeOxiaShard works as Oxia's Go client does: it collects puts for -linger-ms, and has one batch in flight.
 func writeOxiaShard(shard uint64, leader string, puts <-chan oxiaPut) {
 	ctx := metadata.AppendToOutgoingContext(context.Background(), "namespace", oxiaNamespace, "shard-id", fmt.Sprint(shard))
-	stream := openOxia(ctx, leader, "WriteStream")
+	stream := openStream(ctx, connect(leader), oxiaService+"WriteStream")
 	for first := range puts {
 		batch, request := []oxiaPut{first}, message{}.number(1, shard).bytes(2, first.request)
 		linger := time.After(time.Duration(*lingerMs) * time.Millisecond)
@@ -64,7 +58,7 @@ func writeOxiaShard(shard uint64, leader string, puts <-chan oxiaPut) {
 }
 
 func connectOxia(address string) store {
-	stream := openOxia(context.Background(), address, "GetShardAssignments")
+	stream := openStream(context.Background(), connect(address), oxiaService+"GetShardAssignments")
 	check(stream.SendMsg(message{}.bytes(1, []byte(oxiaNamespace))))
 	check(stream.CloseSend())
 	var shards []chan oxiaPut

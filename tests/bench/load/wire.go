@@ -27,39 +27,47 @@ func (m message) bytes(field uint64, value []byte) message {
 	return append(binary.AppendUvarint(binary.AppendUvarint(m, field<<3|lengthDelimited), uint64(len(value))), value...)
 }
 
-// find returns the number at a path of fields, or 0.
-func (m message) find(path ...uint64) uint64 {
+// A field has a number as its value, or contents.
+type field struct {
+	tag, value uint64
+	contents   message
+}
+
+func (m message) fields(yield func(field) bool) {
 	for len(m) > 0 {
 		tag, tagSize := binary.Uvarint(m)
 		value, valueSize := binary.Uvarint(m[tagSize:])
 		expect(valueSize > 0, "an answer is malformed")
 		m = m[tagSize+valueSize:]
+		f := field{tag: tag, value: value}
+		if tag&7 == lengthDelimited {
+			f.contents, m = m[:value], m[value:]
+		}
+		if !yield(f) {
+			return
+		}
+	}
+}
+
+// find returns the number at a path of fields, or 0.
+func (m message) find(path ...uint64) uint64 {
+	for f := range m.fields {
 		switch {
-		case tag>>3 == path[0] && len(path) == 1:
-			return value
-		case tag>>3 == path[0]:
-			return m[:value].find(path[1:]...)
-		case tag&7 == lengthDelimited:
-			m = m[value:]
+		case f.tag>>3 == path[0] && len(path) == 1:
+			return f.value
+		case f.tag>>3 == path[0]:
+			return f.contents.find(path[1:]...)
 		}
 	}
 	return 0
 }
 
-// all returns the contents of a repeated field that is not a number.
-func (m message) all(field uint64) (found []message) {
-	for len(m) > 0 {
-		tag, tagSize := binary.Uvarint(m)
-		size, sizeSize := binary.Uvarint(m[tagSize:])
-		expect(sizeSize > 0, "an answer is malformed")
-		m = m[tagSize+sizeSize:]
-		if tag&7 != lengthDelimited {
-			continue
+// all returns the contents of a repeated field.
+func (m message) all(number uint64) (found []message) {
+	for f := range m.fields {
+		if f.tag>>3 == number {
+			found = append(found, f.contents)
 		}
-		if tag>>3 == field {
-			found = append(found, m[:size])
-		}
-		m = m[size:]
 	}
 	return found
 }
@@ -96,11 +104,14 @@ func (w *worker) call(method string, request message) (answer message) {
 	}
 }
 
-func (w *worker) open(method string) grpc.ClientStream {
-	both := &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
-	stream, err := w.connection.NewStream(context.Background(), both, "/etcdserverpb."+method)
+func openStream(ctx context.Context, connection *grpc.ClientConn, method string) grpc.ClientStream {
+	stream, err := connection.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
 	check(err)
 	return stream
+}
+
+func (w *worker) open(method string) grpc.ClientStream {
+	return openStream(context.Background(), w.connection, "/etcdserverpb."+method)
 }
 
 func receive(stream grpc.ClientStream) (answer message) {

@@ -157,12 +157,15 @@ struct frozen_file *kv_image_file(struct kv_snapshot *s)
     return s->file;
 }
 
+uint64_t kv_snapshot_saved_bytes(const struct kv_snapshot *s)
+{
+    return frozen_file_saved_bytes(s->file);
+}
+
 enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size)
 {
     s->stream_offset = MAX(s->stream_offset, offset + size);
-    enum err error = frozen_file_read(s->file, offset, out, size);
-    s->facts.saved_bytes = frozen_file_saved_bytes(s->file);
-    return error;
+    return frozen_file_read(s->file, offset, out, size);
 }
 
 bool kv_snapshot_verify_is_due(const struct kv_snapshot *s)
@@ -180,7 +183,6 @@ enum err kv_snapshot_verify(struct kv_snapshot *s)
         return error;
     }
     s->facts.verified_bytes += bytes;
-    s->facts.saved_bytes = frozen_file_saved_bytes(s->file);
     if (done) {
         s->facts.verified = true;
         s->facts.sums_differ = kv_scrub_had_checksums(s->scan) && kv_scrub_needs_lookups(s->scan);
@@ -211,7 +213,6 @@ enum err kv_snapshot_scrub(struct kv_snapshot *s, struct kv_scrub_progress *out)
     }
     *out = (struct kv_scrub_progress){
         .read_bytes = frozen_file_read_bytes(s->file),
-        .saved_bytes = frozen_file_saved_bytes(s->file),
         .permille = (uint32_t)(999 * s->stream_offset / s->facts.bytes),
         .done = error == OK && s->facts.verified && s->stream_offset == s->facts.bytes,
     };

@@ -288,7 +288,7 @@ static enum err stream_after_rewrite(const struct disk_usage *disk)
     compact(&f, INT32_MAX);
     fill(&f, 0, 9000);
     enum err error = stream(&f, s);
-    CU_ASSERT(error != OK || kv_snapshot_facts(s)->saved_bytes > 16 << 20);
+    CU_ASSERT(error != OK || kv_snapshot_saved_bytes(s) > 16 << 20);
     kv_snapshot_close(&s);
     fixture_end(&f);
     return error;
