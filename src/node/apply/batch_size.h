@@ -11,23 +11,27 @@
 #include "base.h"
 
 #define BATCH_AGE_MIN_US UINT64_C(500000)
-#define BATCH_AGE_MAX_US UINT64_C(3000000)
+#define BATCH_AGE_MAX_US UINT64_C(2500000)
+#define BATCH_LAG_MAX_US UINT64_C(3000000) /* of kv.db: the age of a batch, plus the time to write it */
 #define BATCH_AGE_FACTOR 8
 
-/* After a batch of so many pages, the next one waits nearly as long as it may, so that more changes share a page. */
-#define BATCH_BUSY_PAGES  100
-#define BATCH_BUSY_AGE_US UINT64_C(2500000) /* leaves time to write it within BATCH_AGE_MAX_US */
+/* After a batch of so many pages, the next one waits as long as it may, so that more changes share a page. */
+#define BATCH_BUSY_PAGES 100
 
 #define BATCH_CHANGES_MIN UINT64_C(20000)
 #define BATCH_CHANGES_MAX UINT64_C(60000)
 #define BATCH_PAGES       BATCH_CHANGES_MIN /* as many as the smallest batch writes if no two keys share a page */
 
 /* Returns the greatest age of the next batch. took_us is the time from sealing the last batch until it was on the
- * disk. */
+ * disk. The age leaves half as much again to write the next one, but at most half of the lag: if a batch takes longer
+ * than that, sealing it earlier would only make it wait for the one before. */
 static inline uint64_t batch_age_us(uint64_t took_us, uint64_t pages)
 {
-    uint64_t least_us = pages >= BATCH_BUSY_PAGES ? BATCH_BUSY_AGE_US : BATCH_AGE_MIN_US;
-    return MIN(MAX(took_us * BATCH_AGE_FACTOR, least_us), BATCH_AGE_MAX_US);
+    uint64_t wanted_us =
+        pages >= BATCH_BUSY_PAGES ? BATCH_AGE_MAX_US : MAX(took_us * BATCH_AGE_FACTOR, BATCH_AGE_MIN_US);
+    uint64_t write_us = MIN(took_us + took_us / 2, BATCH_LAG_MAX_US / 2);
+    uint64_t most_us = MIN(BATCH_LAG_MAX_US - write_us, BATCH_AGE_MAX_US);
+    return MIN(wanted_us, most_us);
 }
 
 /* Returns how many changes the next batch may have, from the changes and the written pages of the last one. */

@@ -40,7 +40,7 @@
 #define FLUSH_RETRY_US (100 * UINT64_C(1000)) /* after a stall */
 #define FLUSH_QUIET_US (250 * UINT64_C(1000)) /* without a write: time to return free pages */
 /* Without a batch for so long, the table is idle. Until then, checkpoints and compaction wait for more work. */
-#define FLUSH_NEXT_BATCH_US (BATCH_AGE_MAX_US + FLUSH_QUIET_US)
+#define FLUSH_NEXT_BATCH_US (BATCH_LAG_MAX_US + FLUSH_QUIET_US)
 #define FLUSH_DEFER_MAX_US  UINT64_C(120000000) /* then a sweep of compaction is finished, however busy the table is */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define FLUSH_BUSY_PAGES BATCH_BUSY_PAGES /* written by the batch of a busy table */
@@ -50,7 +50,7 @@
 
 /* Background work takes at most this share of the time, and pauses a little longer after each slice. */
 #define FLUSH_SLICE_PERCENT  25
-#define FLUSH_PURGE_PERCENT  50
+#define FLUSH_URGENT_PERCENT 50 /* for a purge, and for urgent compaction */
 #define FLUSH_SLICE_PAUSE_US UINT64_C(1000)
 #define FLUSH_DEBT_TURN_US   UINT64_C(1000000) /* owed slices keep the thread for about this long */
 #define FLUSH_PURGE_TURN_US  UINT64_C(200000)  /* the same for a purge */
@@ -163,9 +163,15 @@ static void freeze(struct flush_actor *a, struct snapshot_frozen *m)
     ACTOR_SEND(a->links->snapshot, m);
 }
 
+static bool is_compaction_urgent(const struct flush_actor *a)
+{
+    return a->is_awaited || a->disk.low;
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct flush_actor *a = self;
+    bool was_urgent = is_compaction_urgent(a);
     switch ((enum flush_kind)m->kind) {
     case FLUSH_BATCH:
         ARRAY_RESERVE(a->waiting, a->waiting_capacity, a->waiting_count + 1);
@@ -204,6 +210,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         kv_writer_thaw(a->writer, ((const struct snapshot_frozen *)m)->frozen.slot);
         a->may_give_back = true;
         break;
+    }
+    if (is_compaction_urgent(a) && !was_urgent) {
+        a->slice_at_us = now_us; /* the last batch may have postponed it */
     }
     msg_free_base(&m);
 }
@@ -246,7 +255,7 @@ static bool adds_checksums(const struct flush_actor *a)
 /* A batch counts as a slice of compaction. So a busy node leaves that work to the batches, where it is cheaper. */
 static void postpone_slices(struct flush_actor *a, uint64_t took_us, uint64_t now_us)
 {
-    if (kv_writer_compacting(a->writer) && !adds_checksums(a)) {
+    if (kv_writer_compacting(a->writer) && !adds_checksums(a) && !is_compaction_urgent(a)) {
         a->slice_at_us = now_us + MIN(pacer_cycle_us(took_us, FLUSH_SLICE_PERCENT), FLUSH_NEXT_BATCH_US);
     }
 }
@@ -298,7 +307,7 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
 /* Compaction is deferred before this time. While the table is copied, each page that it changes would be saved. */
 static uint64_t deferred_until_us(const struct flush_actor *a)
 {
-    if (a->is_awaited || a->disk.low) {
+    if (is_compaction_urgent(a)) {
         return 0;
     }
     uint64_t latest_us = a->swept_us + FLUSH_DEFER_MAX_US;
@@ -364,7 +373,8 @@ static bool work_some(struct flush_actor *a, uint64_t now_us)
         log_event(LOG_NOTICE, "all rows have checksums", "group=%" PRIu32, a->links->group);
     }
     uint64_t took_us = actor_stopwatch_us() - start_us;
-    a->slice_at_us = MAX(a->slice_at_us, now_us + FLUSH_SLICE_PAUSE_US + pacer_cycle_us(took_us, FLUSH_SLICE_PERCENT));
+    uint64_t cycle_us = pacer_cycle_us(took_us, is_compaction_urgent(a) ? FLUSH_URGENT_PERCENT : FLUSH_SLICE_PERCENT);
+    a->slice_at_us = MAX(a->slice_at_us, now_us + FLUSH_SLICE_PAUSE_US + cycle_us);
     a->wal_dirty = true;
     a->may_give_back = true;
     a->quiet_at_us = a->slice_at_us + FLUSH_QUIET_US;
@@ -422,7 +432,7 @@ static void purge_some(struct flush_actor *a, uint64_t now_us)
         fail(a, error, "purge");
     }
     uint64_t pause_us = is_stall(error) ? FLUSH_RETRY_US : FLUSH_SLICE_PAUSE_US;
-    a->purge_slice_at_us = now_us + pause_us + pacer_cycle_us(actor_stopwatch_us() - start_us, FLUSH_PURGE_PERCENT);
+    a->purge_slice_at_us = now_us + pause_us + pacer_cycle_us(actor_stopwatch_us() - start_us, FLUSH_URGENT_PERCENT);
     if (done) {
         log_event(LOG_INFO, "kv.db defragmented", "group=%" PRIu32, a->links->group);
     }

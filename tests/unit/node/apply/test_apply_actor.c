@@ -749,7 +749,7 @@ static void a_deletion_is_answered_after_a_put_of_its_last_key(void)
 static void age_and_size_of_a_batch_follow_the_last_write(void)
 {
     static const struct config automatic = {.kv = {.flush_interval_ms = 0}};
-    static const uint64_t age_ms[] = {500, 2500, 3000, 2500, 800, 500}, took_ms[] = {100, 1000, 1, 100, 1, 1};
+    static const uint64_t age_ms[] = {500, 2500, 1500, 2500, 800, 500}, took_ms[] = {100, 1000, 1, 100, 1, 1};
     static const uint64_t changes_max[] = {20000, 40000, 60000, 20000, 60000, 60000};
     static const uint64_t pages[] = {5000, 100, 30000, 99, 1, 1};
     struct fixture f;
