@@ -31,9 +31,10 @@ class Case(NamedTuple):
     work: str = "put"
     kinds: Sequence[type[bench.System]] = (bench.Holdfast, *RIVALS)
     linger_ms: int = 1  # of Oxia's client. Its default of 5 would idle the servers with few concurrent puts
+    shards: int = 1  # of Oxia, which is faster with one for small values, and with three for large ones
 
 
-CASES = {"256": Case("256 B", 256), "2k": Case("2 KiB", 2 << 10), "8k": Case("8 KiB", 8 << 10),
+CASES = {"256": Case("256 B", 256), "2k": Case("2 KiB", 2 << 10, shards=3), "8k": Case("8 KiB", 8 << 10, shards=3),
          "64k": Case("64 KiB", 64 << 10, keys=1000, at_once=16, kinds=SYSTEMS),
          "512k": Case("512 KiB", 512 << 10, keys=100, at_once=8, kinds=SYSTEMS),
          "crowd": Case("64 B, 5,000 concurrent", 64, at_once=5000, linger_ms=5),
@@ -79,11 +80,12 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def main() -> None:
     run = Comparison("rivals", __doc__, list(CASES), add_options,
-                     rounds=(5, 1, "figures are medians over the rounds"), warm=(30, 2, "seconds of load that do not count"),
-                     seconds=(20, 2, "of load that count"))
+                     rounds=(5, 1, "figures are medians over the rounds"), warm=(20, 2, "seconds of load that do not count"),
+                     seconds=(15, 2, "of load that count"))
     versions = [] if run.options.alone else [[Oxia.name, Oxia.use(run.options.oxia)], [ZooKeeper.name, ZooKeeper.version()]]
     bench.keep_history(bench.SHORT_HISTORY_S)
     for part, case in CASES.items():
+        Oxia.shards = case.shards
         run.run(part, functools.partial(measure, case), [bench.Holdfast] if run.options.alone else case.kinds)
     figures = [[f"{case.name}: {kind.name}", *(number(run.median(kind.name, f"{case.name}, {column}")) for column in COLUMNS)]
                for part, case in CASES.items() if part in run.parts for kind in case.kinds]
