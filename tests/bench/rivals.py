@@ -80,8 +80,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def main() -> None:
     run = Comparison("rivals", __doc__, list(CASES), add_options,
-                     rounds=(5, 1, "figures are medians over the rounds"), warm=(20, 2, "seconds of load that do not count"),
-                     seconds=(15, 2, "of load that count"))
+                     rounds=(5, 1, "figures are medians over the rounds"), warm=(30, 2, "seconds of load that do not count"),
+                     seconds=(20, 2, "of load that count"))
     versions = [] if run.options.alone else [[Oxia.name, Oxia.use(run.options.oxia)], [ZooKeeper.name, ZooKeeper.version()]]
     bench.keep_history(bench.SHORT_HISTORY_S)
     for part, case in CASES.items():
