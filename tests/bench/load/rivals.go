@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -32,12 +33,63 @@ type oxiaPut struct {
 	done    chan struct{}
 }
 
-// writeOxiaShard works as Oxia's Go client does: it collects puts for -linger-ms, and has one batch in flight.
-func writeOxiaShard(shard uint64, leader string, puts <-chan oxiaPut) {
-	ctx := metadata.AppendToOutgoingContext(context.Background(), "namespace", oxiaNamespace, "shard-id", fmt.Sprint(shard))
-	stream := openStream(ctx, connect(leader), oxiaService+"WriteStream")
+type oxiaShard struct {
+	id     uint64
+	server *grpc.ClientConn  // any server, which knows the leaders
+	stream grpc.ClientStream // to the leader, or nil
+}
+
+// oxiaAssignments returns a message for each shard, with its ID and the address of its leader.
+func oxiaAssignments(server *grpc.ClientConn) []message {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	stream := openStream(ctx, server, oxiaService+"GetShardAssignments")
+	check(stream.SendMsg(message{}.bytes(1, []byte(oxiaNamespace))))
+	check(stream.CloseSend())
+	return receive(stream).all(1)[0].all(2)[0].all(1)
+}
+
+// openLeader returns a stream to the shard's leader, or nil during an election.
+func (s *oxiaShard) openLeader() grpc.ClientStream {
+	ctx := metadata.AppendToOutgoingContext(context.Background(), "namespace", oxiaNamespace, "shard-id", fmt.Sprint(s.id))
+	for _, assignment := range oxiaAssignments(s.server) {
+		if leader := assignment.all(2); assignment.find(1) == s.id && len(leader) > 0 {
+			return openStream(ctx, connect(string(leader[0])), oxiaService+"WriteStream")
+		}
+	}
+	return nil
+}
+
+func (s *oxiaShard) try(request message) (answer message, err error) {
+	if s.stream == nil {
+		s.stream = s.openLeader()
+	}
+	if s.stream == nil {
+		return nil, errors.New("a shard of Oxia has no leader")
+	}
+	if err = s.stream.SendMsg(request); err == nil {
+		err = s.stream.RecvMsg(&answer)
+	}
+	return answer, err
+}
+
+// send retries a batch that fails, because the coordinator can move the shard's leader at any time.
+func (s *oxiaShard) send(request message) message {
+	for refusals := 0; ; refusals++ {
+		answer, err := s.try(request)
+		if err == nil || refusals == refusalsMax {
+			check(err)
+			return answer
+		}
+		s.stream = nil
+		time.Sleep(backOff)
+	}
+}
+
+// write works as Oxia's Go client does: it collects puts for -linger-ms, and has one batch in flight.
+func (s *oxiaShard) write(puts <-chan oxiaPut) {
 	for first := range puts {
-		batch, request := []oxiaPut{first}, message{}.number(1, shard).bytes(2, first.request)
+		batch, request := []oxiaPut{first}, message{}.number(1, s.id).bytes(2, first.request)
 		linger := time.After(time.Duration(*lingerMs) * time.Millisecond)
 		for waits := true; waits && len(batch) < oxiaBatchPuts && len(request) < oxiaBatchBytes; {
 			select {
@@ -47,8 +99,7 @@ func writeOxiaShard(shard uint64, leader string, puts <-chan oxiaPut) {
 				waits = false
 			}
 		}
-		check(stream.SendMsg(request))
-		answers := receive(stream).all(1)
+		answers := s.send(request).all(1)
 		expect(len(answers) == len(batch), "Oxia has not answered each put")
 		for i, put := range batch {
 			expect(answers[i].find(1) == 0, "Oxia has rejected a put")
@@ -58,14 +109,12 @@ func writeOxiaShard(shard uint64, leader string, puts <-chan oxiaPut) {
 }
 
 func connectOxia(address string) store {
-	stream := openStream(context.Background(), connect(address), oxiaService+"GetShardAssignments")
-	check(stream.SendMsg(message{}.bytes(1, []byte(oxiaNamespace))))
-	check(stream.CloseSend())
+	server := connect(address)
 	var shards []chan oxiaPut
-	for _, shard := range receive(stream).all(1)[0].all(2)[0].all(1) {
-		puts := make(chan oxiaPut, *atOnce)
+	for _, assignment := range oxiaAssignments(server) {
+		shard, puts := &oxiaShard{id: assignment.find(1), server: server}, make(chan oxiaPut, *atOnce)
 		shards = append(shards, puts)
-		go writeOxiaShard(shard.find(1), string(shard.all(2)[0]), puts)
+		go shard.write(puts)
 	}
 	return func(key string, value []byte) {
 		put := oxiaPut{message{}.bytes(1, []byte(key)).bytes(2, value), make(chan struct{})}
