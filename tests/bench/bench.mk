@@ -33,10 +33,10 @@ ETCD names the etcd binary to compare with (default: Debian's). BENCH passes opt
   scan        puts while all nodes scrub their files
   backup      full backups, verification, restore and undo
   etcd-files  migrating a million keys from etcd and back
-  all         all that are stored in docs/benchmarks.json, which they update; about six hours
+  all         all that are stored in docs/benchmarks.json, which they update; about eight hours
 endef
 BENCH_BESIDE_ETCD := requests rented sustained rivals overload tail start growth curves scale sick timeline pages tls replace
-BENCH_ON_PAGE     := capacity partitions backup requests rented sustained sizing overload tail start growth scale sick timeline http replace cold costs
+BENCH_ON_PAGE     := capacity partitions backup requests rented sustained rivals sizing overload tail start growth scale sick timeline http replace cold costs
 BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files cold sizing costs
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)

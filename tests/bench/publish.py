@@ -34,6 +34,7 @@ class Block:
         self.conditions: list[results.Conditions] = []
         self.simulated: set[frozenset[str]] = set()
         self.images: dict[pathlib.Path, str] = {}
+        self.rivals: list[str] = []  # other than etcd, each with its version
 
     def rows(self, run: str, title: str) -> Rows:
         table = self.runs[run]["tables"][title]
@@ -73,6 +74,7 @@ class Block:
 
         etcd, rounds = distinct(lambda run: run.etcd), distinct(lambda run: run.rounds)
         versions = "holdfast " + distinct(lambda run: run.holdfast.split()[0]) + (f", etcd {etcd}" if "etcd" in body else "")
+        versions = ", ".join([versions, *self.rivals])
         machine = distinct(lambda run: f"{run.cores}-core machine ({run.cpu or 'CPU model not recorded'})")
         return textwrap.fill(f"*{versions}. Nodes and load on one {machine}; {kind_of(DISK, 'real')}, {kind_of(NETWORK, 'loopback')}; "
                              f"{rounds} round{'' if rounds == '1' else 's'}.*", 120)
@@ -125,6 +127,25 @@ def throughput(block: Block) -> str:
               "Linearizable read, 10 million keys": ("growth", "large store", "reads per second among 10,000,000 keys")}
     svg = plot.pairs("Requests per second (log scale; higher is better)", SYSTEMS, {name: block.both(*at) for name, at in places.items()})
     return block.image("throughput.svg", "Throughput of holdfast and etcd by value size and number of keys", svg)
+
+
+def rivals(block: Block) -> str:
+    """The best figure of each case is bold. Higher is better only for the rate."""
+    stored = block.rows("rivals", "sustained puts")
+    block.rivals = [f"{name} {row['version']}" for name, row in block.rows("rivals", "rivals").items()]
+    cases: dict[str, Rows] = {}
+    for name, row in stored.items():
+        case, _, system = name.partition(": ")
+        cases.setdefault(case, {})[system] = row
+
+    def cell(systems: Rows, system: str, column: str) -> str:
+        best = (max if "per second" in column else min)(row[column] for row in systems.values())
+        return f"**{best:,}**" if systems[system][column] == best else f"{systems[system][column]:,}"
+
+    columns = ("puts per second", "CPU time (µs)", "median (ms)", "p99 (ms)", "bytes written")
+    return table(("", "Puts/s", "CPU time (µs)", "Median (ms)", "p99 (ms)", "Bytes written"),
+                 [[f"{case}: {system}", *(cell(systems, system, column) for column in columns)]
+                  for case, systems in cases.items() for system in systems])
 
 
 def file_sizes(block: Block) -> str:
@@ -276,7 +297,7 @@ def sizing(block: Block) -> str:
 
 PAGES: dict[str, Sequence[Callable[[Block], str]]] = {
     "README.md": (timeline, headline),
-    "docs/benchmarks.md": (throughput, file_sizes, goodput, losses, round_trips, capped_disk, tail, timeline, faults, footprint,
+    "docs/benchmarks.md": (throughput, rivals, file_sizes, goodput, losses, round_trips, capped_disk, tail, timeline, faults, footprint,
                            expensive, replacement, cold_loads, cold_maintenance, scale_out, backups),
     "docs/install.md": (sizing,)}
 
